@@ -11,7 +11,8 @@
     DIRECTIVE(CLUSTER,                                                                             \
         "The nodes of the cluster, as a comma-separated list of host:port. Use the same list on "  \
         "every node. It applies only if the data directory is empty: the node bootstraps a "       \
-        "cluster if all listed nodes are empty, and asks to join if one of them has a cluster.")   \
+        "cluster if all listed nodes are empty, and asks to join if one of them has a cluster. " \
+        "CONFIG SET changes no membership, and takes only a list that has all voters.")   \
     DIRECTIVE(JOIN,                                                                                \
         "The host:port of any member of a running cluster that this node joins. It applies only "  \
         "if the data directory is empty.")                                                         \
@@ -26,7 +27,8 @@
         "string on every node, in all shards. A cluster with any non-loopback address requires "   \
         "it or tls-cluster.")                                                                      \
     DIRECTIVE(RAFT_SECRET_FILE,                                                                    \
-        "A file that contains raft-secret. It is read at start-up, without one trailing newline.") \
+        "A file that contains raft-secret. It is read without one trailing newline, at start-up " \
+        "and whenever it changes.") \
     DIRECTIVE(RAFT_ROLE,                                                                           \
         "data: the node holds all keys in memory and serves clients. witness: it votes and "       \
         "stores the Raft log and a snapshot on disk, but loads no data and serves no data "        \

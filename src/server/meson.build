@@ -168,6 +168,7 @@ server_sources = files(
   'control/cluster_settings.c',
   'control/control.c',
   'control/record_file.c',
+  'control/secret_reload.c',
   'control/startup_driver.c',
   'control/stop.c',
   'control/witness.c',

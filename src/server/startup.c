@@ -21,6 +21,7 @@
 #include "src/server/config/daemon.h"
 #include "src/server/config/log_arguments.h"
 #include "src/server/control/control.h"
+#include "src/server/control/secret_reload.h"
 #include "src/server/control/startup_driver.h"
 #include "src/server/control/stop.h"
 #include "src/server/disk/own_files.h"
@@ -284,6 +285,7 @@ static void create_parts_before_replica(struct server *server) {
     server->admission = admission_create();
     server->readiness = readiness_create();
     server->profiles = profiles_create();
+    server->secret_reload = secret_reload_create(server);
     server->flush_guard = flush_guard_create();
     uint64_t wanted = (uint64_t)CONFIG_NUMBER(&server->config, MAXCLIENTS);
     server->maxclients = daemon_raise_files(&server->log, wanted,
@@ -389,6 +391,7 @@ void server_close(struct server *server) {
     sentinel_close(server);
     tls_worker_destroy(server->greeter);
     credentials_destroy(server->credentials);
+    secret_reload_destroy(server->secret_reload);
     cluster_close(server);
     watchdog_destroy(server->watchdog);
     server->watchdog = NULL;

@@ -281,7 +281,6 @@ bool cluster_open_port_for_shards(struct server *server, struct buffer *error) {
     if (server->peers != NULL) return true;
     struct peers_config config = {
         .loop = server->loop, .identity = &server->identity, .is_for_shards_only = true};
-    config.secret = bytes_of_text(CONFIG_STRING(&server->config, RAFT_SECRET));
     struct sockets sockets;
     if (!open_peer_port(server, &sockets, error)) return false;
     config.listeners = sockets.fds;
@@ -314,7 +313,6 @@ static void configure_place(struct server *server, const struct placement *place
         .joins = placement->joins,
         .own = placement->own,
         .secret_required = placement->secret_required,
-        .secret = bytes_of_text(CONFIG_STRING(&server->config, RAFT_SECRET)),
     };
     memcpy(config->list, placement->list, sizeof(config->list));
 }

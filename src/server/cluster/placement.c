@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "src/server/cluster/own_address.h"
+#include "src/server/config/config_file.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/peer/address.h"
@@ -220,6 +221,55 @@ static enum outcome place_member(const struct server *server, struct host_table 
     placement->list_differs =
         list_differs(hosts, placement, known) && !host_table_is_pending(hosts);
     return is_settled ? OUTCOME_SETTLED : OUTCOME_FOUND;
+}
+
+/* --- CONFIG SET ------------------------------------------------------------------------------- */
+
+static bool lists_member(const struct placement *placement, const struct member *member) {
+    for (uint32_t i = 0; i < placement->count; i++)
+        if (placement->list[i].port == member->port &&
+            strcasecmp(placement->list[i].host, member->host) == 0)
+            return true;
+    return false;
+}
+
+static bool check_voters(const struct placement *placement, const struct members *members,
+                         struct buffer *error) {
+    uint32_t voters = 0;
+    if (members->count == 1 && placement->count == 0) return true;
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct member *member = &members->at[i];
+        if ((member->flags & (MEMBER_VOTER | MEMBER_NEXT_VOTER)) == 0) continue;
+        voters++;
+        if (lists_member(placement, member)) continue;
+        buffer_append_format(error,
+                             "the list omits the member %s:%u, so empty nodes could bootstrap a "
+                             "second cluster: add that address, or remove the member first",
+                             member->host, member->port);
+        return false;
+    }
+    if (voters > 1 || placement->count == 1) return true;
+    buffer_append_format(error, "this cluster has only one voter: add the other nodes first");
+    return false;
+}
+
+bool placement_take_list(const struct server *server, struct config *wanted, struct buffer *error) {
+    struct placement placement = {0};
+    if (config_is_equal(&server->config, wanted, CONFIG_CLUSTER_ROW)) return true;
+    if (replica_state(server->replica) != REPLICA_RUNNING) {
+        buffer_append_format(error,
+                             "this node does not know its members yet: retry when it serves");
+        return false;
+    }
+    if (config_is_in_arguments(CONFIG_JOIN_ROW)) {
+        buffer_append_format(error, "this node was started with --join, which excludes a list");
+        return false;
+    }
+    if (!parse_list(wanted, &placement, error) ||
+        !check_voters(&placement, replica_members(server->replica), error))
+        return false;
+    return CONFIG_STRING(wanted, JOIN)[0] == '\0' ||
+           config_assign(wanted, CONFIG_JOIN_ROW, CONFIG_FROM_CLIENT, &BYTES(""), 1, error);
 }
 
 /* --- bind ------------------------------------------------------------------------------------- */

@@ -22,6 +22,10 @@ struct placement {
 /* Whether --cluster concerns other nodes: it has several addresses, or one that differs from
  * --announce, or one that other machines can use. */
 bool placement_lists_peers(const struct config *config);
+/* Checks the `cluster` that CONFIG SET has put into `wanted`: the next start must accept it, and
+ * must not bootstrap another cluster if the data directory is lost. The list replaces `join`. */
+bool placement_take_list(const struct server *server, struct config *wanted,
+                         struct buffer *error) MUST_USE;
 /* Finds the errors that waiting cannot cure. Does not run the event loop. */
 bool placement_check(struct server *server, struct buffer *error) MUST_USE;
 /* An empty node runs the event loop until it knows its own address, or until the process stops:

@@ -6,6 +6,7 @@
 #include "src/server/acl/logins.h"
 #include "src/server/client/appearance.h"
 #include "src/server/cluster/config_transaction.h"
+#include "src/server/cluster/placement.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
 #include "src/server/commands/user_validator.h"
@@ -24,6 +25,8 @@
 #include "storages/generic/settings_commands.h"
 #include "storages/generic/user_commands.h"
 #include "storages/shards/catalog_changes.h"
+
+enum { CONFIG_GET_ID = 751 };
 
 static void run_config(struct command_call *call) {
     CHECK(call == NULL && "the registry answers for the container itself");
@@ -139,6 +142,26 @@ static bool has_configured_default(const struct command_call *call) {
     return user != NULL && (user->flags & USER_KEEPS_OWN) == 0;
 }
 
+static bool may_get_secret(const struct command_call *call) {
+    const struct bytes args[] = {BYTES("config"), BYTES("get"), BYTES("raft-secret")};
+    struct acl_request request = {.command = command_by_id(call->registry, CONFIG_GET_ID),
+                                  .args = args,
+                                  .count = COUNT_OF(args)};
+    return storages_judge(call->storages, call->registry, call_session(call)->user, &request,
+                          NULL) == VERDICT_ALLOWED;
+}
+
+/* A client that chooses the secret can connect as a peer, like one that reads it. */
+static const char *why_secret_is_locked(const struct command_call *call) {
+    if (!may_get_secret(call)) return "this requires the permission for CONFIG GET too";
+    if (config_secret_file(&call_server(call)->config, CONFIG_RAFT_SECRET_ROW) != CONFIG_ROW_COUNT)
+        return "this node reads it from raft-secret-file: change that file, which needs no restart";
+    if (config_is_in_arguments(CONFIG_RAFT_SECRET_ROW))
+        return "the next start would take the old secret from the command line or standard input: "
+               "move it to the configuration file, and restart this node first";
+    return NULL;
+}
+
 /* Why a client may not change this row at all; NULL if it may. */
 static const char *why_locked(const struct command_call *call, enum config_id id) {
     const struct config_row *row = &config_rows[id];
@@ -150,6 +173,7 @@ static const char *why_locked(const struct command_call *call, enum config_id id
         return "this node is a witness: change cluster settings on a data node";
     if (id == CONFIG_REQUIREPASS_ROW && is_on_witness(call) && has_configured_default(call))
         return "this witness has its default user from user or aclfile: edit that, and restart it";
+    if (id == CONFIG_RAFT_SECRET_ROW) return why_secret_is_locked(call);
     bool may_try = (row->flags & (CONFIG_MUTABLE | CONFIG_PROTECTED)) != 0;
     return may_try ? NULL : "can't set immutable config";
 }
@@ -164,6 +188,17 @@ static bool asks_for_syncs(const struct config *wanted, enum config_id id) {
     return id == CONFIG_APPENDFSYNC_ROW && CONFIG_NUMBER(wanted, APPENDFSYNC) == CONFIG_SYNC_ALWAYS;
 }
 
+/* Whether there is a secret decides which ports are open and which certificates are accepted. */
+static bool check_secret(const struct server *server, const struct config *wanted,
+                         struct buffer *error) {
+    if ((CONFIG_BYTES(&server->config, RAFT_SECRET).size == 0) ==
+        (CONFIG_BYTES(wanted, RAFT_SECRET).size == 0))
+        return true;
+    buffer_append_format(error, "a running node can't add or remove the secret: edit the "
+                                "configuration of all nodes, and restart them together");
+    return false;
+}
+
 /* The names of modules, including "all", are those of the cluster's feature level. */
 static bool take_value(const struct command_call *call, struct config *wanted, enum config_id id,
                        struct bytes value, struct buffer *error) {
@@ -174,6 +209,8 @@ static bool take_value(const struct command_call *call, struct config *wanted, e
         return false;
     if (!config_assign(wanted, id, CONFIG_FROM_CLIENT, &value, 1, error)) return false;
     if (is_modules) wanted->values[id].number = modules;
+    if (id == CONFIG_RAFT_SECRET_ROW) return check_secret(call_server(call), wanted, error);
+    if (id == CONFIG_CLUSTER_ROW) return placement_take_list(call_server(call), wanted, error);
     if (asks_for_syncs(wanted, id) && !CONFIG_IS_ON(wanted, RAFT_FSYNC)) {
         buffer_append_format(error, "this node has raft-fsync no: remove that, and restart it");
         return false;
@@ -258,7 +295,11 @@ static bool sets_password(const struct command_call *call) {
 }
 
 /* Until a node knows the users it can't say whose password that becomes, nor tell the log. */
-static const char *why_not_yet(const struct command_call *call) {
+static const char *why_not_yet(struct command_call *call) {
+    for (uint32_t i = 2; i + 1 < call->count; i += 2)
+        if (config_find(call->args[i]) == CONFIG_RAFT_SECRET_ROW &&
+            is_withheld(call, CONFIG_RAFT_SECRET_ROW))
+            return logins_unknown_error(call_server(call));
     bool is_early = find_password(call) != NULL && !server_knows_users(call_server(call));
     return is_early ? commands_still_loading : NULL;
 }
@@ -549,9 +590,21 @@ static void prepare_rewrite(struct file_work *work, const struct command_call *c
     buffer_append(&work->path, server->config_path.data, strlen(server->config_path.data) + 1);
 }
 
-/* Afterwards, work->config is what the next start would read, unless there is an error. */
+/* Whether the next start gets the secret that CONFIG SET has assigned, if it has assigned one. */
+static bool keeps_secret(const struct config *next, struct bytes assigned, struct buffer *error) {
+    if (assigned.size == 0 || bytes_equal(assigned, CONFIG_BYTES(next, RAFT_SECRET))) return true;
+    buffer_append_format(error, "Rewriting config file: an included file overrides raft-secret at "
+                                "the next start: remove that line, and repeat CONFIG REWRITE");
+    return false;
+}
+
+/* Afterwards, work->config is what the next start would read, unless there is an error, and
+ * work->text is the secret that CONFIG SET has assigned. */
 static bool store_config(struct file_work *work) {
     struct config_validator validator = user_validator_create();
+    if (work->config.values[CONFIG_RAFT_SECRET_ROW].is_from_client &&
+        config_secret_file(&work->config, CONFIG_RAFT_SECRET_ROW) == CONFIG_ROW_COUNT)
+        buffer_append_bytes(&work->text, CONFIG_BYTES(&work->config, RAFT_SECRET));
     bool is_stored = config_store(&work->config, &validator, work->path.data, &work->error);
     if (is_stored) config_reload(&work->config, &validator, work->path.data, &work->error);
     user_validator_destroy(&validator);
@@ -561,9 +614,13 @@ static bool store_config(struct file_work *work) {
 static void finish_rewrite(struct file_work *work, struct command_call *call) {
     struct server *server = call_server(call);
     const struct buffer *error = &work->error;
-    if (work->has_succeeded) {
+    bool is_done = work->has_succeeded;
+    if (is_done && error->size == 0) {
+        startup_driver_note_rewrite(server, &work->config);
+        is_done = keeps_secret(&work->config, buffer_bytes(&work->text), &work->error);
+    }
+    if (is_done) {
         log_line(&server->log, LOG_LEVEL_NOTICE, "CONFIG REWRITE executed with success.");
-        if (error->size == 0) startup_driver_note_rewrite(server, &work->config);
         startup_driver_reply_ok(call);
     } else {
         log_line(&server->log, LOG_LEVEL_WARNING, "CONFIG REWRITE failed: %.*s", (int)error->size,
@@ -608,7 +665,7 @@ static const struct command config_commands[] = {
      .since = "2.0.0",
      .complexity = "That of the subcommand",
      .summary = "Read and change the directives of this node and the cluster's settings"},
-    {.id = 751,
+    {.id = CONFIG_GET_ID,
      .name = "config|get",
      .scope = SCOPE_ALL_SHARDS,
      .run = run_get,

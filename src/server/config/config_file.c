@@ -284,6 +284,20 @@ void config_reload(struct config *config, const struct config_validator *validat
         (void)read_arguments(config, validator, error);
 }
 
+static bool has_directive(struct bytes text, enum config_id id) {
+    struct config_words words = {0};
+    bool is_found = false;
+    for (struct bytes line; !is_found && config_next_line(&text, &line);)
+        is_found = config_split(line, &words) && words.count > 0 && config_find(words.at[0]) == id;
+    config_words_clear(&words);
+    return is_found;
+}
+
+bool config_is_in_arguments(enum config_id id) {
+    return has_directive(buffer_bytes(&startup.arguments), id) ||
+           has_directive(buffer_bytes(&startup.input), id);
+}
+
 static void overwrite(char *text) {
     size_t size = strlen(text);
     memset(text, '\0', size);

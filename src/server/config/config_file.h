@@ -22,6 +22,9 @@ bool config_load(struct config *config, const struct config_validator *validator
 void config_reload(struct config *config, const struct config_validator *validator,
                    const char *path, struct buffer *error);
 
+/* Whether the command line or standard input has this directive, which then overrides the file. */
+bool config_is_in_arguments(enum config_id id);
+
 /* Overwrites the values of secret directives among these arguments, which `ps` shows. */
 void config_hide_secrets(int count, char *const *arguments);
 

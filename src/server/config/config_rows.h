@@ -485,11 +485,11 @@
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
     CONFIG_NEWER_ROWS(X, SETTING)                                                                  \
     /* Hamok's own */                                                                              \
-    X(CLUSTER, "cluster", NULL, "", 0, NULL, CONFIG_LIST_OF(cluster))                              \
+    X(CLUSTER, "cluster", NULL, "", CONFIG_MUTABLE, NULL, CONFIG_LIST_OF(cluster))                 \
     X(JOIN, "join", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                                            \
     X(ANNOUNCE, "announce", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                                    \
     X(ANNOUNCE_AS_MASTER, "announce-as-master", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)   \
-    X(RAFT_SECRET, "raft-secret", NULL, "", CONFIG_SECRET, NULL, CONFIG_ANY_TEXT)                  \
+    X(RAFT_SECRET, "raft-secret", NULL, "", CONFIG_MUTABLE | CONFIG_SECRET, NULL, CONFIG_ANY_TEXT) \
     X(RAFT_SECRET_FILE, "raft-secret-file", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
     SETTING(RAFT_HEARTBEAT_INTERVAL, NULL, "50", CONFIG_MUTABLE, CONFIG_AS_INTEGER)                \
     SETTING(RAFT_ELECTION_TIMEOUT, NULL, "400", CONFIG_MUTABLE, CONFIG_AS_INTEGER)                 \

@@ -18,8 +18,8 @@ static struct bytes without_byte_order_mark(struct bytes text) {
     return has_mark ? bytes_slice(text, mark.size, SIZE_MAX) : text;
 }
 
-static bool read_secret(struct config *config, enum config_id id, enum config_id file_id,
-                        struct buffer *error) {
+bool secret_file_read(struct config *config, enum config_id id, struct buffer *error) {
+    enum config_id file_id = config_secret_file(config, id);
     const char *path = config->values[file_id].text;
     struct buffer text = {0}, problem = {0};
     if (!text_file_read(path, &text)) {
@@ -43,8 +43,8 @@ static bool read_secret(struct config *config, enum config_id id, enum config_id
 
 bool secret_files_read(struct config *config, struct buffer *error) {
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
-        enum config_id file_id = config_secret_file(config, id);
-        if (file_id != CONFIG_ROW_COUNT && !read_secret(config, id, file_id, error)) return false;
+        bool has_file = config_secret_file(config, id) != CONFIG_ROW_COUNT;
+        if (has_file && !secret_file_read(config, id, error)) return false;
     }
     return true;
 }

@@ -7,3 +7,5 @@
  * Relative paths count from the working directory. False with one line in `error`, which never
  * contains a secret. */
 bool secret_files_read(struct config *config, struct buffer *error) MUST_USE;
+/* The same for one secret, whose file must be given. */
+bool secret_file_read(struct config *config, enum config_id id, struct buffer *error) MUST_USE;

@@ -24,11 +24,17 @@ static enum handshake_side other_side(const struct link *link) {
     return link->accepted ? HANDSHAKE_DIALLER : HANDSHAKE_ACCEPTOR;
 }
 
+/* It may change at run time, but not to or from empty. A handshake that spans the change fails and
+ * is repeated. */
+static struct bytes secret_of(const struct peers *peers) {
+    return CONFIG_BYTES(peers->config.directives, RAFT_SECRET);
+}
+
 /* While one of two nodes has not founded yet there is no common cluster to prove: a node that
  * crashed between answer and founding asks the others. */
 static struct handshake_terms terms_of(const struct link *link) {
     return (struct handshake_terms){
-        .secret = link->peers->config.secret,
+        .secret = secret_of(link->peers),
         .dialler_nonce = link->accepted ? link->other_nonce : link->nonce,
         .acceptor_nonce = link->accepted ? link->nonce : link->other_nonce,
         .purpose = link->purpose,
@@ -76,7 +82,7 @@ static uint32_t agree_on_protocol(const struct link *link, const struct hello *h
 }
 
 static bool has_secret(const struct peers *peers) {
-    return peers->config.secret.size > 0;
+    return secret_of(peers).size > 0;
 }
 
 bool is_at_host(const struct link *link, const char *host) {

@@ -228,9 +228,6 @@ struct peers *peers_create(const struct peers_config *config,
     struct peers *peers = memory_allocate_zeroed(sizeof(*peers));
     peers->config = *config;
     peers->handlers = *handlers;
-    peers->secret = memory_allocate(config->secret.size);
-    if (config->secret.size > 0) memcpy(peers->secret, config->secret.data, config->secret.size);
-    peers->config.secret.data = peers->secret;
     peers_limit_shard_queues(
         peers, (struct shard_queue_limits){SHARD_QUEUE_BYTES_MAX, SHARD_QUEUES_BYTES_MAX});
     peers->port = peer_port_open(
@@ -291,7 +288,6 @@ void peers_destroy(struct peers *peers) {
     ev_timer_stop(peers->config.loop, &peers->look);
     tls_worker_destroy(peers->worker);
     guest_destroy(peers);
-    memory_release(peers->secret);
     memory_release(peers);
 }
 

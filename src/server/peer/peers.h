@@ -98,7 +98,6 @@ struct peers_config {
     struct founding_address own;                  /* under which an empty node asks to join */
     const struct bootstrap_plan
         *plan;            /* this node's own; outlives peers. NULL: none is exchanged */
-    struct bytes secret;  /* empty: none. Copied. */
     const int *listeners; /* listening sockets of the peer port; owned by peers from now on */
     uint32_t listener_count;
     bool secret_required;      /* some address is not loopback: without a secret nobody is heard */
@@ -106,7 +105,7 @@ struct peers_config {
     struct watchdog *watchdog; /* outlives peers; is told of control connections. NULL: none */
     const struct credentials
         *credentials;                  /* outlive peers; what is in force at each connect counts */
-    const struct config *directives;   /* outlive peers: bind-source-addr */
+    const struct config *directives;   /* outlive peers: bind-source-addr, raft-secret */
     uint32_t protocol;                 /* the newest version of the peer protocol to speak */
     uint32_t probes[HANDSHAKE_PROBES]; /* what scripts come to here: handshake.h */
     uint32_t patience_ms; /* a connection without any sign of the other side is given up */

@@ -84,7 +84,6 @@ struct destination {
 struct peers {
     struct peers_config config;
     struct peers_handlers handlers;
-    char *secret;
     struct peer peer[RAFT_NODES_MAX]; /* founding: by position in the list; then by id - 1 */
     uint32_t self;                    /* likewise */
     uint64_t members_index;

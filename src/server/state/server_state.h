@@ -50,6 +50,7 @@ struct flush_guard;
 struct psync;
 struct psync_links;
 struct saver;
+struct secret_reload;
 struct sentinel;
 struct shard_log;
 struct startup_driver;
@@ -218,6 +219,7 @@ struct server {
     uint64_t wall_ms, turn_began_us; /* of this turn's beginning */
 
     struct credentials *credentials;
+    struct secret_reload *secret_reload;
     struct tls_worker *greeter; /* NULL: no client has come by TLS yet */
     struct bind_names *bind_names;
     struct listener listeners[LISTENERS_MAX];

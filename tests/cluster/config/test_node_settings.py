@@ -1,0 +1,189 @@
+"""Changes of raft-secret and cluster at run time, and what INFO tells a program that wants to store them."""
+import contextlib
+import pathlib
+import subprocess
+import threading
+
+import pytest
+
+from harness import build, nodes, shards
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.waits import await_fact
+
+OLD, NEW = "hidden-old", "hidden-new"
+
+
+def use_file(node, *lines):
+    """Moves raft-secret, cluster and join from the node's command line to a file, after these lines."""
+    lines = list(lines)
+    for option in ("--raft-secret", "--cluster", "--join"):
+        if option in node.command:
+            at = node.command.index(option)
+            lines.append(f"{option[2:]} {node.command[at + 1]}")
+            del node.command[at:at + 2]
+    node.config = pathlib.Path(node.directory + ".conf")
+    node.config.write_text("\n".join([*lines, ""]), encoding="utf-8")
+    node.command.insert(1, str(node.config))
+
+
+def with_files(count, arguments=(), lines=()):
+    cluster = nodes.Cluster(build.SERVER, count, arguments)
+    for node in cluster.nodes:
+        use_file(node, *lines)
+    return cluster
+
+
+def restart(node):
+    node.kill()
+    node.start()
+    nodes.wait_until_served([node])
+
+
+def expect_refusal(node, name, value, reason):
+    before = node.do("CONFIG", "GET", name)
+    reply = node.do("CONFIG", "SET", name, value)
+    check(reply.startswith("-ERR") and reason in reply and "hidden" not in reply, f"{name} {value}: {reply}")
+    expect(node.do("CONFIG", "GET", name), before, "the value after a refusal")
+
+
+@contextlib.contextmanager
+def writing(address, replies):
+    """Increments a key in each half of the slots."""
+    is_over = threading.Event()
+
+    def write():
+        with Connection(address) as client:
+            while not is_over.wait(0.005):
+                replies.extend(client.do("INCR", shards.tag_in(*slots)) for slots in shards.even_ranges(2))
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        yield
+    finally:
+        is_over.set()
+        writer.join()
+
+
+def test_two_shards_rotate_without_a_failed_write():
+    both = shards.Shards(build.SERVER, [2, 2], [*nodes.CALM, "--slowlog-log-slower-than", "0"], spread=True,
+                         standalone=True)
+    members = [node for cluster in both.clusters for node in cluster.nodes]
+    for node in members:
+        use_file(node)
+    with both as groups:
+        replies, links_down = [], [node.log().count("is down") for node in members]
+        for node in members:
+            expect(node.do("CONFIG", "SET", "raft-secret", shards.SECRET), "+OK", "the same secret")
+        with writing(groups[0].leader().standalone, replies):
+            await_fact(lambda: len(replies) >= 10, "writes before the change")
+            for node in members:
+                expect(node.do("CONFIG", "SET", "raft-secret", NEW), "+OK", "CONFIG SET")
+                count = len(replies)
+                await_fact(lambda count=count: len(replies) >= count + 10, "writes between two changes")
+        expect(replies, [1 + i // 2 for i in range(len(replies))], "the replies")
+        expect([node.log().count("is down") for node in members], links_down, "lost links between members")
+        for node in members:
+            expect(node.do("CONFIG", "REWRITE"), "+OK", "CONFIG REWRITE")
+            shown = [node.log(), node.do("SLOWLOG", "GET", "-1"), node.do("INFO", "everything")]
+            check(NEW not in str(shown), "the secret is not shown")
+            check(shards.SECRET not in node.config.read_text(encoding="utf-8"), "the file has lost the old secret")
+        node = groups[1].follower()
+        node.kill()
+        node.command += ["--raft-secret", shards.SECRET]
+        node.start()
+        await_fact(lambda: "has a different raft-secret" in node.log(), "the old secret is refused")
+        node.kill()
+        del node.command[-2:]
+        groups[1].restart(node)
+
+
+def test_a_write_waits_for_a_link_between_shards():
+    """The restart has closed the link, and the secrets differ when the write needs a new one."""
+    both = shards.Shards(build.SERVER, [1, 1], spread=True, standalone=True)
+    first, second = (cluster.nodes[0] for cluster in both.clusters)
+    use_file(first)
+    use_file(second)
+    with both as groups:
+        for command in (("SET", "raft-secret", NEW), ("REWRITE",)):
+            expect(first.do("CONFIG", *command), "+OK", "CONFIG")
+        first.kill()
+        groups[0].restart(first)
+        with Connection(first.standalone) as client:
+            client.send("INCR", shards.tag_in(shards.SLOTS - 1))
+            await_fact(lambda: "has a different raft-secret" in first.log(), "the handshake fails")
+            expect(second.do("CONFIG", "SET", "raft-secret", NEW), "+OK", "CONFIG SET")
+            expect(client.read(), 1, "the write")
+
+
+@pytest.mark.smoke
+def test_refused_secrets():
+    with with_files(1) as (node,):
+        expect_refusal(node, "raft-secret", NEW, "can't add or remove")
+        expect(node.do("CONFIG", "SET", "raft-secret", ""), "+OK", "no change")
+        node.config.write_text(f"raft-secret {OLD}\nuser setter on nopass +config|set\n", encoding="utf-8")
+        restart(node)
+        expect_refusal(node, "raft-secret", "", "can't add or remove")
+        check(node.do("CONFIG", "SET", "raft-secret", NEW, "hz", "x").startswith("-ERR"), "another pair is wrong")
+        with Connection(node) as client:
+            expect(client.ask("AUTH setter x"), "+OK", "AUTH")
+            check("CONFIG GET" in client.do("CONFIG", "SET", "raft-secret", NEW), "a user that cannot read it")
+            expect(node.do("CONFIG", "GET", "raft-secret")[1], OLD, "the secret")
+            expect(node.do("ACL", "SETUSER", "setter", "+config|get"), "+OK", "ACL SETUSER")
+            expect(client.do("CONFIG", "SET", "raft-secret", NEW), "+OK", "a user that can read it")
+        node.command += ["--raft-secret", OLD]
+        restart(node)
+        expect_refusal(node, "raft-secret", OLD, "command line")
+
+
+def test_secret_in_an_included_file(directory):
+    included = directory / "included.conf"
+    included.write_text(f"raft-secret {OLD}\n", encoding="utf-8")
+    with with_files(1, lines=["raft-secret hidden-first", f"include {included}"]) as (node,):
+        expect(node.do("CONFIG", "SET", "raft-secret", NEW), "+OK", "CONFIG SET")
+        reply = node.do("CONFIG", "REWRITE")
+        check(reply.startswith("-ERR") and "an included file overrides raft-secret" in reply, reply)
+        node.config.write_text(f"include {included}\n", encoding="utf-8")
+        expect(node.do("CONFIG", "REWRITE"), "+OK", "the new line comes after the include")
+        restart(node)
+        expect(node.do("CONFIG", "GET", "raft-secret")[1], NEW, "the secret after a restart")
+
+
+def test_secret_file_is_reloaded(directory):
+    path = directory / "secret"
+    path.write_text(OLD, encoding="utf-8")
+    with nodes.Cluster(build.SERVER, 2, ["--raft-secret-file", str(path)]) as (first, second):
+        expect_refusal(first, "raft-secret", NEW, "raft-secret-file")
+        path.write_text("", encoding="utf-8")
+        await_fact(lambda: "Keeping the previous raft-secret" in first.log(), "a warning of the empty file")
+        expect(first.do("CONFIG", "GET", "raft-secret")[1], OLD, "the secret")
+        path.write_text(NEW + "\n", encoding="utf-8")
+        await_fact(lambda: first.do("CONFIG", "GET", "raft-secret")[1] == NEW, "the new secret")
+        restart(second)
+        expect(first.log().count("Keeping the previous"), 1, "warnings")
+        check("hidden" not in first.log(), "the log has no secret")
+
+
+def test_cluster_list():
+    with with_files(1, ["--raft-secret", OLD]) as (first,):
+        second = nodes.Node(build.SERVER, nodes.free_port([]), first.directory + "-2",
+                            ["--raft-secret", OLD, "--join", "%s:%d" % first.address])
+        one, two = ("%s:%d" % node.address for node in (first, second))
+        expect_refusal(first, "cluster", f"{one},{two}", "only one voter")
+        use_file(second)
+        second.start()
+        await_fact(lambda: all(b"raft_num_voting_nodes:2" in node.ask("INFO raft") for node in (first, second)),
+                   "two voters")
+        for value, reason in ((one, f"omits the member {two}"), (f"{one},{two},{one}", "twice"),
+                              (f"{one},{two},h:60000", "port"), ("nonsense", "same list")):
+            expect_refusal(first, "cluster", value, reason)
+        for node in (first, second):
+            expect(node.do("CONFIG", "SET", "cluster", f"{one},{two}"), "+OK", "CONFIG SET")
+            expect(node.do("CONFIG", "REWRITE"), "+OK", "CONFIG REWRITE")
+            expect_refusal(node, "cluster", "", "omits the member")
+            restart(node)
+            expect(node.do("CONFIG", "GET", "cluster")[1], f"{one},{two}", "the list after a restart")
+        empty = subprocess.run([*second.command, "--dir", second.directory + "-empty", "--check-config"],
+                               capture_output=True, text=True, check=False)
+        expect(empty.returncode, 0, f"an empty node accepts the file: {empty.stderr}")

@@ -320,6 +320,7 @@ server_sources = files(
   'state/server_state.c',
   'state/startup_report.c',
   'state/submission.c',
+  'state/volumes.c',
 )
 
 microhttpd = dependency('libmicrohttpd', version: '>=0.9.71', required: get_option('http'))

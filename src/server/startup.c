@@ -69,6 +69,7 @@
 #include "src/server/state/process_memory.h"
 #include "src/server/state/script_memory.h"
 #include "src/server/state/submission.h"
+#include "src/server/state/volumes.h"
 
 static uint64_t random_u64(void) {
     uint64_t value;
@@ -254,6 +255,7 @@ static bool open_process(struct server *server, struct buffer *error) {
         return false;
     log_start_thread(&server->log);
     server->history = history_create(server);
+    server->volumes = volumes_create(server);
     return true;
 }
 
@@ -417,6 +419,7 @@ void server_close(struct server *server) {
     last_run_close(server, is_clean, is_dump_current);
     if (server->disk != NULL) disk_close(server->disk);
     history_destroy(server->history);
+    volumes_destroy(server->volumes);
     if (is_clean) unsynced_end();
     psync_close(server, is_clean);
     user_kill_close(server);

@@ -2,7 +2,6 @@
 #include "src/server/http/http.h"
 
 #include <stdatomic.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/memory.h"
@@ -11,7 +10,6 @@
 #include "src/server/http/routes.h"
 #include "src/server/http/status_json.h"
 #include "src/server/monitor/info.h"
-#include "src/server/os/file_job.h"
 #include "src/server/shards/shard_view.h"
 
 enum { TICK_US = 100 * 1000, REPORT_INTERVAL_US = 1000 * 1000, BACKLOG = 128 };
@@ -30,10 +28,6 @@ struct http {
     struct charts charts;
     struct duration_buckets round_trips[RAFT_NODES_MAX + 1];
     uint64_t sampled_replies[RAFT_NODES_MAX + 1];
-
-    /* A hung volume may block statvfs(), which must delay neither the loop nor a probe. */
-    struct file_job volume_job;
-    struct volume_space measured; /* the job's */
 
     /* Shared. The thread that takes a report out of `mailbox` owns it. */
     _Atomic(struct http_report *) mailbox;
@@ -68,22 +62,7 @@ static void respond(void *context, const struct http_request *request,
     routes_respond(&inputs, request, response);
 }
 
-/* --- on the volume job's thread --------------------------------------------------------------- */
-
-static void measure_volume(void *context) {
-    struct http *http = context;
-    struct statvfs volume;
-    if (statvfs(".", &volume) != 0) return;
-    http->measured.free_bytes = (uint64_t)volume.f_bavail * volume.f_frsize;
-    http->measured.size_bytes = (uint64_t)volume.f_blocks * volume.f_frsize;
-}
-
 /* --- on the event loop ----------------------------------------------------------------------- */
-
-static void take_volume(void *context) {
-    struct http *http = context;
-    http->observation.volume = http->measured;
-}
 
 /* Records each follower's latest round trip, if there has been one since the last tick. */
 static void sample_round_trips(struct http *http) {
@@ -109,6 +88,7 @@ static void observe(struct http *http) {
     if (server_is_cluster_mode(http->server)) shard_view_print_info(http->server, &http->info_text);
     info_values_parse(&now->info, buffer_bytes(&http->info_text));
     member_statuses_gather(http->server, &now->members);
+    now->volume = volumes_facts(http->server->volumes).data;
 }
 
 static void publish(struct http *http) {
@@ -141,7 +121,6 @@ static void update(struct http *http) {
     if (is_point_due) {
         charts_add_point(&http->charts, &http->observation);
         http->next_point_us = now_us + REPORT_INTERVAL_US - TICK_US / 2;
-        if (!http->volume_job.is_running) file_job_start(&http->volume_job, http->server->loop);
     }
     publish(http);
     http->published_summary = summary;
@@ -185,10 +164,6 @@ bool http_open(struct server *server, struct buffer *error) {
     ev_timer_init(&http->timer, on_tick, 0, TICK_US / 1e6);
     http->timer.data = http;
     ev_timer_start(server->loop, &http->timer);
-    http->volume_job =
-        (struct file_job){.work = measure_volume, .done = take_volume, .context = http};
-    measure_volume(http);
-    take_volume(http);
     struct http_handler handler = {.context = http, .respond = respond};
     http->thread = http_server_start(&listeners, handler, error);
     if (http->thread == NULL) return false;
@@ -201,7 +176,6 @@ void http_close(struct server *server) {
     struct http *http = server->http;
     if (http == NULL) return;
     http_server_stop(http->thread);
-    file_job_finish(&http->volume_job);
     ev_timer_stop(server->loop, &http->timer);
     report_destroy(atomic_load(&http->mailbox));
     report_destroy(http->current);

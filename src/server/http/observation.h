@@ -6,10 +6,7 @@
 #include "src/server/cluster/readiness.h"
 #include "src/server/http/info_values.h"
 #include "src/server/http/member_status.h"
-
-struct volume_space {
-    uint64_t free_bytes, size_bytes; /* size 0: unknown */
-};
+#include "src/server/state/volumes.h"
 
 struct observation {
     struct server *server;

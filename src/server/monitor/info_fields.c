@@ -39,6 +39,7 @@
 #include "src/server/shards/shard_overview.h"
 #include "src/server/shards/shard_replies.h"
 #include "src/server/state/process_memory.h"
+#include "src/server/state/volumes.h"
 #include "storages/core/cluster/cut_state.h"
 #include "storages/core/command/module_table.h"
 #include "storages/core/command/restrictions.h"
@@ -120,6 +121,7 @@ static void print_supervised(const struct info_facts *facts, struct buffer *out)
     const char *text = daemon_is_supervised(facts->config) ? "systemd" : "no";
     buffer_append_format(out, "%s", text);
 }
+DEFINE_NUMBER(config_file_writable, volumes_facts(facts->server->volumes).is_config_writable)
 DEFINE_NUMBER(process_id, getpid())
 DEFINE_NUMBER(tcp_port, appearance_own_port(facts->server, facts->client))
 static uint64_t certificate_expires(const struct info_facts *facts) {
@@ -191,6 +193,7 @@ static const struct info_field server_fields[] = {
     NUMBER("lru_clock", lru_clock),
     TEXT("executable", print_executable),
     TEXT("config_file", print_config_file),
+    NUMBER("config_file_writable", config_file_writable),
     NUMBER("io_threads_active", io_threads_active),
     LINES(print_listeners),
 };
@@ -563,6 +566,15 @@ static void print_write_status(const struct info_facts *facts, struct buffer *ou
     buffer_append_format(out, "%s", fails ? "err" : "ok");
 }
 
+DEFINE_NUMBER(disk_free_bytes, volumes_facts(facts->server->volumes).data.free_bytes)
+
+/* Some file systems report no size. */
+static struct info_fields choose_volume_fields(const struct info_facts *facts) {
+    static const struct info_field fields[] = {NUMBER("disk_free_bytes", disk_free_bytes)};
+    if (volumes_facts(facts->server->volumes).data.size_bytes == 0) return (struct info_fields){0};
+    return (struct info_fields)FIELDS(fields);
+}
+
 static const struct info_field persistence_fields[] = {
     NUMBER("loading", is_loading),
     LINES(print_loading),
@@ -588,6 +600,7 @@ static const struct info_field persistence_fields[] = {
     NUMBER("snapshot_index", snapshot_index),
     NUMBER("snapshot_bytes", snapshot_bytes),
     NUMBER("snapshot_log_bytes", snapshot_log_bytes),
+    CHOICE(choose_volume_fields),
     NUMBER("aof_enabled", aof_enabled),
     TEXT("aof_fsync_policy", print_fsync_policy),
     NUMBER("aof_rewrite_in_progress", rewrite_in_progress),

@@ -58,6 +58,7 @@ struct stop;
 struct submission;
 struct tls_worker;
 struct verifier;
+struct volumes;
 struct watchdog;
 
 enum { LISTENERS_MAX = 98, HISTORY_SIZE = 16 };
@@ -180,6 +181,7 @@ struct server {
     struct marker_file *marker_file;  /* NULL: there is no file */
     struct apply_marker apply_marker; /* the replica's, if there is one */
     struct disk *disk;
+    struct volumes *volumes;
     struct saver *saver;
     struct history *history;
     struct graph_files *graph_files;

@@ -1,5 +1,6 @@
 """Changes of raft-secret and cluster at run time, and what INFO tells a program that wants to store them."""
 import contextlib
+import os
 import pathlib
 import subprocess
 import threading
@@ -187,3 +188,20 @@ def test_cluster_list():
         empty = subprocess.run([*second.command, "--dir", second.directory + "-empty", "--check-config"],
                                capture_output=True, text=True, check=False)
         expect(empty.returncode, 0, f"an empty node accepts the file: {empty.stderr}")
+
+
+def test_info_tells_of_the_files(directory):
+    with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as client:
+        expect(client.info("config_file_writable"), "0", "without a file")
+    folder = directory / "etc"
+    folder.mkdir()
+    (folder / "hamok.conf").touch()
+    single = nodes.Cluster(build.SERVER, 1)
+    single.nodes[0].command.insert(1, str(folder / "hamok.conf"))
+    with single as (node,), Connection(node) as client:
+        volume = os.statvfs(node.directory)
+        check(0 < int(client.info("disk_free_bytes")) <= volume.f_blocks * volume.f_frsize, "the free space")
+        expect([client.info("config_file_writable"), client.ask("CONFIG REWRITE")], ["1", "+OK"], "with a file")
+        folder.rename(directory / "moved")
+        await_fact(lambda: client.info("config_file_writable") == "0", "without its directory")
+        check(client.ask("CONFIG REWRITE").startswith("-ERR"), "CONFIG REWRITE agrees")

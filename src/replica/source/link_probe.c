@@ -9,6 +9,7 @@ enum {
     PERIOD_US = 1000 * 1000,
     TAKEOVER_PERIOD_US = 100 * 1000,
     TIMEOUT_US = 5 * 1000 * 1000,
+    STUCK_FAILOVER_OUTCOMES = 3,
 };
 
 static void note_outcome(struct source_link *link, const struct source_info *info) {
@@ -16,6 +17,7 @@ static void note_outcome(struct source_link *link, const struct source_info *inf
     probe->awaits_auth = probe->awaits_info = false;
     probe->outcomes = probe->requests;
     probe->offset = info->offset;
+    probe->failover_outcomes = info->is_failing_over ? probe->failover_outcomes + 1 : 0;
     memset(probe->id, 0, sizeof(probe->id));
     if (info->id.size == 0)
         source_link_close(link, SOURCE_PROBE);
@@ -63,6 +65,11 @@ void source_link_tend_probe(struct source_link *link) {
     probe->awaits_info = true;
     probe->requests++;
     probe->asked_us = link_now_us(link);
+}
+
+bool source_link_sees_stuck_failover(const struct source_link *link) {
+    return link->session.phase == SOURCE_STREAMING &&
+           link->session.probe.failover_outcomes >= STUCK_FAILOVER_OUTCOMES;
 }
 
 uint64_t source_link_source_offset(const struct source_link *link, uint64_t offset) {

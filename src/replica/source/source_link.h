@@ -74,6 +74,9 @@ enum source_takeover source_link_take_over(struct source_link *link,
                                            const char **error);
 /* A replica has acknowledged the stream of the present takeover, or has asked to resume it. */
 void source_link_confirm_takeover(struct source_link *link);
+/* Only on the leader: the source's FAILOVER has made it read-only for seconds, and no request to
+ * take over has arrived. Redis retries a failed connection or login without a time limit. */
+bool source_link_sees_stuck_failover(const struct source_link *link);
 
 /* INFO's master_link_status, on any node. It is down if the node's state cannot advance, for lack
  * of a leader or of a working disk: the log cannot record the loss of the link then. */

@@ -32,6 +32,7 @@ struct source_probe {
     /* The latest outcome. An empty ID means that it failed. */
     char id[SOURCE_ID_SIZE + 1];
     uint64_t offset;
+    uint64_t failover_outcomes; /* in a row that have shown the source's FAILOVER in progress */
 };
 
 /* What the link knows about one generation of the source state, in one term as leader. */

@@ -100,6 +100,8 @@ static void read_info_fields(struct bytes text, struct source_info *info) {
             id = line;
         else if (take_prefix(&line, BYTES("master_repl_offset:")))
             has_offset = parse_offset(line, &info->offset);
+        else if (bytes_equal(line, BYTES("master_failover_state:failover-in-progress")))
+            info->is_failing_over = true;
     }
     if (has_offset && source_id_is_valid(id)) info->id = id;
 }

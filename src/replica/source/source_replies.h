@@ -41,7 +41,8 @@ struct bytes source_take_piece(struct source_file *file, struct bytes *input, si
 struct source_info {
     struct bytes id; /* lent; empty if the source refused the command */
     uint64_t offset;
-    bool is_busy; /* the refusal is temporary */
+    bool is_busy;         /* the refusal is temporary */
+    bool is_failing_over; /* it has become a replica by FAILOVER, and awaits the new master */
 };
 /* Takes the reply to INFO replication off *input. */
 enum source_parse source_take_info(struct bytes *input, struct source_info *info) MUST_USE;

@@ -924,7 +924,7 @@ static void print_source_state(const struct info_facts *facts, struct buffer *ou
                          source_phase_name(replica_followed_source(facts->server->replica)->phase));
 }
 static void print_source_error(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s", server_source(facts->server)->error);
+    buffer_append_format(out, "%s", source_error(facts->server));
 }
 static void print_source_lag(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(out, "%lld", (long long)source_current_lag_bytes(facts->server->replica));

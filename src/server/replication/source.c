@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
+#include "src/server/acl/logins.h"
 #include "src/server/replication/source_socket.h"
 #include "src/server/state/process_memory.h"
 #include "storages/snapshot/source.h"
@@ -12,6 +13,7 @@ struct source_driver {
     struct source_link *link;
     struct source_socket *sockets[SOURCE_CHANNELS];
     struct source_state logged; /* as of the last line in the server log */
+    bool has_logged_stuck_failover;
 };
 
 struct source_driver *source_driver_create(struct server *server) {
@@ -64,6 +66,44 @@ static void log_phase(const struct log *log, const struct source_state *source) 
     }
 }
 
+/* After its FAILOVER, Redis connects with its own masteruser and masterauth. They are unknown here,
+ * but all replicas of a deployment usually have the same. NULL if those would work. */
+static const char *failover_obstacle(const struct server *server) {
+    const struct config *config = &server->config;
+    struct bytes user = CONFIG_BYTES(config, MASTERUSER),
+                 password = CONFIG_BYTES(config, MASTERAUTH);
+    uint32_t number;
+    if (CONFIG_NUMBER(config, PORT) == 0 && !CONFIG_IS_ON(config, TLS_REPLICATION))
+        return "this node has only a TLS port, so the source needs tls-replication yes, and a "
+               "login";
+    if (user.size == 0 && server_lets_in(server))
+        return password.size == 0
+                   ? NULL
+                   : "this cluster has no password, so clear the source's masterauth";
+    if (password.size > 0 &&
+        server_accepts(server, user.size > 0 ? user : BYTES("default"), password, &number))
+        return NULL;
+    return "set the source's masteruser and masterauth to a user of this cluster";
+}
+
+static void log_failover_obstacle(const struct server *server, const struct source_state *source) {
+    const char *obstacle = failover_obstacle(server);
+    if (obstacle == NULL) return;
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "Source %s:%u: its FAILOVER can stop all writes unless it can log in here: %s. Or cut "
+             "over without FAILOVER",
+             source->host, source->port, obstacle);
+}
+
+static void log_stuck_failover(struct server *server) {
+    const struct source_state *source = server_source(server);
+    bool is_stuck = source_link_sees_stuck_failover(server->source->link);
+    if (is_stuck && !server->source->has_logged_stuck_failover)
+        log_line(&server->log, LOG_LEVEL_WARNING, "Source %s:%u: %s", source->host, source->port,
+                 source_error(server));
+    server->source->has_logged_stuck_failover = is_stuck;
+}
+
 static void log_skipped_modules(struct server *server) {
     struct module_names names = source_take_skipped_modules(replica_storages(server->replica));
     if (names.text[0] != '\0')
@@ -77,6 +117,7 @@ static void log_changes(struct server *server) {
     if (replica_state(server->replica) != REPLICA_RUNNING) return;
     if (LIKELY(!source_is_followed(source) && !source_is_followed(logged))) return;
     log_skipped_modules(server);
+    log_stuck_failover(server);
     bool is_new_phase = source->phase != logged->phase || source->generation != logged->generation;
     bool is_new_error = strcmp(source->error, logged->error) != 0;
     if (!is_new_phase && !is_new_error && source->is_linked == logged->is_linked) return;
@@ -89,6 +130,7 @@ static void log_changes(struct server *server) {
     else if (source->is_linked && !logged->is_linked)
         log_line(&server->log, LOG_LEVEL_NOTICE, "Source %s:%u: the link is up at offset %" PRIu64,
                  source->host, source->port, source->offset);
+    if (is_new_phase && source->phase == SOURCE_STREAMING) log_failover_obstacle(server, source);
     *logged = *source;
 }
 
@@ -131,6 +173,13 @@ void source_tend(struct server *server) {
 
 uint64_t source_deadline_us(const struct server *server) {
     return source_link_deadline_us(server->source->link);
+}
+
+const char *source_error(const struct server *server) {
+    if (!source_link_sees_stuck_failover(server->source->link)) return server_source(server)->error;
+    return "the source's FAILOVER is stuck, and neither side accepts writes: run FAILOVER ABORT on "
+           "the source, or correct its masteruser, masterauth and tls-replication. Its log has the "
+           "reason";
 }
 
 enum source_takeover source_take_over(struct server *server, struct bytes id, uint64_t next_offset,

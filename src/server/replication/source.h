@@ -18,6 +18,9 @@ static inline const struct source_state *server_source(const struct server *serv
     return storages_source(replica_storages(server->replica));
 }
 
+/* INFO's source_error: the replicated error, or a fault that only the leader sees. */
+const char *source_error(const struct server *server);
+
 /* source_link_take_over() and source_link_confirm_takeover(), for PSYNC and REPLCONF. */
 enum source_takeover source_take_over(struct server *server, struct bytes id, uint64_t next_offset,
                                       uint64_t *ticket, const char **error);

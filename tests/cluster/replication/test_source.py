@@ -416,3 +416,39 @@ def test_node_returns_after_compaction(reference):
         await_info(returned, source_state="streaming", master_link_status="up")
         check(info(returned, "raft")["raft_snapshots_installed"] != "0", "by a snapshot")
         check(nodes.equal_states(cluster), "the nodes agree")
+
+
+@pytest.mark.parametrize("arguments, advice", [
+    ([], None),
+    (["--masterauth", "same", "--requirepass", "same"], None),
+    (["--masterauth", "same"], "clear the source's masterauth"),
+    (["--masterauth", "same", "--requirepass", "other"], "to a user of this cluster"),
+    (["--requirepass", "other"], "to a user of this cluster"),
+])
+def test_warning_before_a_failover(directory, arguments, advice):
+    with start_source("redis-server", *(["requirepass same"] if "--masterauth" in arguments else [])) as redis:
+        node = nodes.Node(build.SERVER, nodes.free_port([]), str(directory / "node"),
+                          [*arguments, "--replicaof", *map(str, redis.address)])
+        node.start()
+        await_log(node, "the copy is complete")
+        node.process.terminate()
+        node.process.wait(PATIENCE_SECONDS)
+        warnings = [line for line in node.log().splitlines() if "FAILOVER" in line]
+        check(len(warnings) == 1 and advice in warnings[0] if advice else not warnings, f"warnings: {warnings}")
+
+
+@pytest.mark.parametrize("way_out", ["FAILOVER ABORT", "CONFIG SET masterauth right"])
+def test_redis_cannot_log_in_after_its_failover(way_out):
+    with start_source("redis-server", "masterauth wrong") as redis, nodes.Cluster(build.SERVER, 1) as (node,):
+        source, client = Connection(redis), Connection(node)
+        expect(client.ask("CONFIG SET requirepass right"), "+OK", "CONFIG SET")
+        expect(client.do("REPLICAOF", *redis.address), "+OK", "REPLICAOF")
+        await_fact(lambda: "state=online" in source.ask("INFO replication"), "the cluster is a replica")
+        expect(source.ask("FAILOVER TIMEOUT 20000"), "+OK", "FAILOVER")
+        await_info(client, "run FAILOVER ABORT on the source", source_state="streaming")
+        await_log(node, "neither side accepts writes")
+        expect(source.ask(way_out), "+OK", way_out)
+        master = source if way_out == "FAILOVER ABORT" else client
+        await_fact(lambda: master.ask("SET key value") == "+OK", "one side accepts writes again")
+        await_info(client, source_error="")
+        expect(node.log().count("neither side accepts writes"), 1, "log lines")

@@ -203,6 +203,8 @@ static bool write_server_page(const char *path) {
     put_item("0", "The server was shut down on request.");
     put_item("1", "The server failed to start or had a fatal error. It reports the reason on "
                   "standard error or in the server log.");
+    put_item("78", "Instead of 1, only if the environment variable HAMOK_EX_CONFIG is set: a "
+                   "directive is wrong, so a restart would fail again.");
     put_section("See also");
     puts(
         ".BR hamok.conf (5),\n.BR hamok\\-init (1),\n.BR hamok\\-backup (1),\n.BR redis\\-cli (1)");

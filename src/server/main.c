@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sysexits.h>
 #include <syslog.h>
 #include <unistd.h>
 
@@ -304,9 +305,11 @@ static bool load_config(struct server *server, int count, char **arguments, stru
     user_validator_destroy(&validator);
     config_hide_secrets(count, arguments);
     config_apply_role(config);
-    return is_loaded && check_port(config, error) && check_timing(config, error) &&
-           check_disk_timeout(config, error) && witness_check_config(config, error) &&
-           cluster_directives_check(config, error);
+    bool is_valid = is_loaded && check_port(config, error) && check_timing(config, error) &&
+                    check_disk_timeout(config, error) && witness_check_config(config, error) &&
+                    cluster_directives_check(config, error);
+    server->has_wrong_directive = !is_valid && !config->lacks_file;
+    return is_valid;
 }
 
 static bool start_in_directory(struct server *server, bool is_created, struct buffer *error) {
@@ -346,6 +349,13 @@ static void tell_failure(const struct server *server, struct bytes error) {
         log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)error.size, error.data);
 }
 
+/* Only the exit status can tell systemd that a restart is useless. Scripts rely on status 1, so the
+ * unit has to ask for another. */
+static int failure_status(const struct server *server) {
+    bool is_requested = getenv("HAMOK_EX_CONFIG") != NULL;
+    return is_requested && server->has_wrong_directive ? EX_CONFIG : 1;
+}
+
 /* Removes the option from the arguments; false if it is not among them. */
 static bool take_option(int *count, char **arguments, const char *option) {
     for (int i = 1; i < *count; i++) {
@@ -380,11 +390,12 @@ int main(int count, char **arguments) {
     struct server *server = memory_allocate_zeroed(sizeof(*server));
     struct buffer error = {0};
     config_init(&server->config);
-    int status = 1;
+    int status;
     server->report = -1;
     server->only_checks = take_option(&count, arguments, "--check-config");
     if (!load_config(server, count - 1, arguments + 1, &error) || !start(server, &error)) {
         tell_failure(server, buffer_bytes(&error));
+        status = failure_status(server);
     } else if (server->only_checks) {
         printf("The configuration is valid\n");
         status = 0;

@@ -219,6 +219,7 @@ server_sources = files(
   'monitor/outage.c',
   'monitor/repair_log.c',
   'monitor/role_log.c',
+  'monitor/service_status.c',
   'monitor/shard_log.c',
   'monitor/source_info.c',
   'monitor/status_log.c',

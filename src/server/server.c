@@ -34,6 +34,7 @@
 #include "src/server/monitor/placeholder_log.h"
 #include "src/server/monitor/repair_log.h"
 #include "src/server/monitor/role_log.h"
+#include "src/server/monitor/service_status.h"
 #include "src/server/monitor/shard_log.h"
 #include "src/server/monitor/status_log.h"
 #include "src/server/monitor/witness_log.h"
@@ -101,6 +102,7 @@ struct event_loop {
     struct outage_log outage_log;
     struct clock_warnings clock_warnings;
     struct placeholder_log placeholder_log;
+    struct service_status service_status;
     struct witness_log witness_log;
     struct search_log search_log;
     struct temporary_indexes temporary_indexes;
@@ -527,6 +529,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     placeholder_log_update(&server->event_loop->placeholder_log, server);
     observer_describe_breakage(server, server->breakage, sizeof(server->breakage));
     shard_log_cron(server);
+    service_status_update(&server->event_loop->service_status, server);
     status_log_slow_syncs(&server->event_loop->status_log, server);
     search_log_update(&server->event_loop->search_log, server);
     temporary_indexes_tend(&server->event_loop->temporary_indexes, server);

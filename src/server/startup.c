@@ -264,10 +264,11 @@ static bool open_process(struct server *server, struct buffer *error) {
 static bool open_configured_parts(struct server *server, struct buffer *error) {
     server->registry = command_registry_create();
     registry_fill(server->registry);
-    if (!registry_rename(server->registry, &server->config, error)) return false;
+    server->has_wrong_directive = !registry_rename(server->registry, &server->config, error) ||
+                                  !startup_check_ports(&server->config, false, error);
+    if (server->has_wrong_directive) return false;
     registry_warn_of_renamings(server->registry, &server->log);
     if (!startup_driver_open(server, error)) return false;
-    if (!startup_check_ports(&server->config, false, error)) return false;
     resolve_bind(server);
     return open_credentials(server, error) && listeners_open(server, error) &&
            sentinel_open(server, error) && http_open(server, error) &&

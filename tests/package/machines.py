@@ -3,6 +3,7 @@ and runs the package's unit with start-unit. Nothing outside the test's own name
 import itertools
 import os
 import re
+import select
 import shutil
 import socket
 import subprocess
@@ -157,6 +158,9 @@ class Machine:
         return done.stdout.strip()
 
     def stop(self):
+        # Unread status texts could fill the socket's queue, and block the server's last notification.
+        while select.select([self.news], [], [], 0)[0]:
+            self.news.recv(4096)
         self.process.terminate()
         return self.process.wait(PATIENCE_SECONDS)
 

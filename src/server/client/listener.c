@@ -185,6 +185,7 @@ static bool open_unix(struct server *server, const struct config *config, struct
     if (server->only_checks) return sockets_check_unix(&wanted, error);
     int fd = sockets_open_unix(&wanted, error);
     if (fd >= 0) add_listener(server, fd, DOOR_UNIX, NULL);
+    server->has_wrong_directive = wanted.is_group_denied;
     return fd >= 0;
 }
 

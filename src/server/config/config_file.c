@@ -63,6 +63,7 @@ static bool read_file(struct config *config, const struct config_validator *vali
                       const char *name, uint32_t depth, struct buffer *error) {
     struct buffer text = {0};
     bool done = text_file_read(name, &text);
+    config->lacks_file |= !done;
     if (!done)
         buffer_append_format(error, "Fatal error, can't open config file '%s': %s", name,
                              file_error(name, NULL).text);

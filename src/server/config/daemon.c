@@ -14,6 +14,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/printable.h"
 #include "src/server/os/file_access.h"
 
 enum { SUPERVISED_UPSTART, SUPERVISED_SYSTEMD, SUPERVISED_AUTO, SUPERVISED_NO };
@@ -112,7 +113,7 @@ bool daemon_is_supervised(const struct config *config) {
 }
 
 /* One datagram, as sd_notify() sends it; '@' begins an abstract address. */
-static bool send_to_systemd(const char *state) {
+static bool send_to_systemd(const char *state, int flags) {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     const char *path = getenv("NOTIFY_SOCKET");
     size_t size = strlen(path);
@@ -122,20 +123,31 @@ static bool send_to_systemd(const char *state) {
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0) return false;
     socklen_t address_size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size);
-    ssize_t sent =
-        sendto(fd, state, strlen(state), MSG_NOSIGNAL, (struct sockaddr *)&address, address_size);
+    ssize_t sent = sendto(fd, state, strlen(state), MSG_NOSIGNAL | flags,
+                          (struct sockaddr *)&address, address_size);
     close(fd);
     return sent >= 0;
 }
 
 void daemon_notify(const struct config *config, const struct log *log, const char *state) {
     if (wants_systemd(config)) {
-        if (!send_to_systemd(state))
+        if (!send_to_systemd(state, 0))
             log_line(log, LOG_LEVEL_WARNING, "can't notify systemd of '%s': %s", state,
                      strerror(errno));
     } else if (wants_upstart(config) && strncmp(state, "READY", 5) == 0) {
         raise(SIGSTOP); /* upstart waits for it and continues us */
     }
+}
+
+bool daemon_send_status(const struct config *config, struct bytes text) {
+    if (!wants_systemd(config)) return false;
+    struct buffer state = {0};
+    buffer_append_format(&state, "STATUS=");
+    printable_append(&state, text);
+    buffer_append_byte(&state, '\0');
+    bool is_sent = send_to_systemd(state.data, MSG_DONTWAIT);
+    buffer_clear(&state);
+    return is_sent;
 }
 
 /* --- limits ---------------------------------------------------------------------------------- */

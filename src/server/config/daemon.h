@@ -21,6 +21,8 @@ void daemon_remove_pid(const struct config *config);
  * "READY=1". False if nobody supervises in the configured way. */
 bool daemon_is_supervised(const struct config *config);
 void daemon_notify(const struct config *config, const struct log *log, const char *state);
+/* Sets the text that systemctl status shows. Never waits; returns whether it was sent. */
+bool daemon_send_status(const struct config *config, struct bytes text);
 
 /* Raises the soft limit on open files to what `clients`, the server and `extra_files` more need;
  * returns how many clients fit. */

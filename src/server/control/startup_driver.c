@@ -15,6 +15,7 @@
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/record_file.h"
 #include "src/server/disk/own_files.h"
+#include "src/server/monitor/service_status.h"
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/persistence/last_run.h"
 #include "src/server/replication/member_address.h"
@@ -145,7 +146,7 @@ static void announce_readiness(struct server *server) {
     uint64_t took_ms = (clock_us() - server->started_us) / 1000;
     log_line(&server->log, LOG_LEVEL_NOTICE, "Ready to accept connections (after %llu ms)",
              (unsigned long long)took_ms);
-    daemon_notify(&server->config, &server->log, "READY=1\nSTATUS=Ready to accept connections\n");
+    daemon_notify(&server->config, &server->log, "READY=1\nSTATUS=" SERVICE_STATUS_READY "\n");
 }
 
 static void carry_out(struct server *server, struct startup_actions *actions) {

@@ -199,12 +199,21 @@ static bool find_group(const char *name, gid_t *group) {
     return found != NULL;
 }
 
-static int listen_at_path(const struct sockaddr_un *address, const struct unix_socket *wanted,
+/* A filter of system calls may forbid even a chown() that changes nothing. */
+static bool set_group(const char *path, gid_t group) {
+    struct stat status;
+    return group == (gid_t)-1 || (stat(path, &status) == 0 && status.st_gid == group) ||
+           chown(path, (uid_t)-1, group) == 0;
+}
+
+static int listen_at_path(const struct sockaddr_un *address, struct unix_socket *wanted,
                           gid_t group) {
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) return -1;
     bool is_bound = bind(fd, (const struct sockaddr *)address, sizeof(*address)) == 0;
-    bool has_group = is_bound && (group == (gid_t)-1 || chown(wanted->path, (uid_t)-1, group) == 0);
+    bool has_group = is_bound && set_group(wanted->path, group);
+    /* EINVAL: the group does not exist in this user namespace. */
+    wanted->is_group_denied = is_bound && !has_group && (errno == EPERM || errno == EINVAL);
     if (has_group && (wanted->mode == 0 || chmod(wanted->path, wanted->mode) == 0) &&
         listen(fd, wanted->backlog) == 0)
         return fd;
@@ -242,7 +251,16 @@ static bool prepare_unix(const struct unix_socket *wanted, struct sockaddr_un *a
            refuse_path(wanted->path, "the file exists and is not a socket", error);
 }
 
-int sockets_open_unix(const struct unix_socket *wanted, struct buffer *error) {
+static void refuse_group(const char *group, struct buffer *error) {
+    buffer_append_format(
+        error,
+        "unixsocketgroup: this process may not give its socket to the group '%s': add the "
+        "server's user to that group. Under systemd, run systemctl edit hamok-server, and add "
+        "SupplementaryGroups=%s, PrivateUsers=false and SystemCallFilter=@chown to [Service]",
+        group, group);
+}
+
+int sockets_open_unix(struct unix_socket *wanted, struct buffer *error) {
     struct sockaddr_un address;
     gid_t group;
     if (!prepare_unix(wanted, &address, &group, error)) return -1;
@@ -251,7 +269,10 @@ int sockets_open_unix(const struct unix_socket *wanted, struct buffer *error) {
         unlink(wanted->path);
         int fd = listen_at_path(&address, wanted, group);
         if (fd >= 0) return fd;
-        (void)refuse_path(wanted->path, file_replace_error(wanted->path, NULL).text, error);
+        if (wanted->is_group_denied)
+            refuse_group(wanted->group, error);
+        else
+            (void)refuse_path(wanted->path, file_replace_error(wanted->path, NULL).text, error);
         return -1;
     }
     (void)refuse_path(wanted->path, reason, error);

@@ -44,10 +44,11 @@ struct unix_socket {
     mode_t mode;       /* 0: as the umask has it */
     const char *group; /* that owns the file; NULL or empty: the process's */
     int backlog;
+    bool is_group_denied; /* out: why sockets_open_unix() has failed */
 };
 /* A file that a dead server has left gives way; what a living one uses does not. -1 with one line
  * in `error`. */
-int sockets_open_unix(const struct unix_socket *wanted, struct buffer *error) MUST_USE;
+int sockets_open_unix(struct unix_socket *wanted, struct buffer *error) MUST_USE;
 /* The errors of sockets_open_unix(), except that a running server may have the path. */
 bool sockets_check_unix(const struct unix_socket *wanted, struct buffer *error) MUST_USE;
 /* Its socket was closed. */

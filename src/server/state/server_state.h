@@ -246,6 +246,7 @@ struct server {
     int report;       /* a daemon's line to its parent: daemon_report()'s to close; -1: no daemon */
     bool has_begun;   /* that was said, or there is nobody to say it to; the pid is told */
     bool only_checks; /* --check-config: see server_open() */
+    bool has_wrong_directive; /* the start has failed, and would fail again in the same way */
     struct stop *stop;
     enum stop_phase stop_phase; /* stop.c */
     bool is_leaving;            /* is to lead no more: it stops */

@@ -315,6 +315,15 @@ Test(server, becomes_a_daemon_and_reports_its_failure_to_the_terminal, .fini = e
     AWAIT(access(pid_path, F_OK) != 0); /* Before that it may still write. */
 }
 
+/* The next notification that is more than a status text. */
+static void receive_state(int fd, char *text, size_t capacity) {
+    do {
+        ssize_t size = recv(fd, text, capacity - 1, 0);
+        cr_assert_gt(size, 0);
+        text[size] = '\0';
+    } while (strncmp(text, "STATUS=", 7) == 0);
+}
+
 Test(server, tells_its_supervisor_when_it_serves, .fini = end) {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     struct timeval patience = {.tv_sec = PATIENCE_MS / 1000};
@@ -326,13 +335,10 @@ Test(server, tells_its_supervisor_when_it_serves, .fini = end) {
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
     setenv("NOTIFY_SOCKET", address.sun_path, 1);
     begin_with(OPTIONS("--supervised", "systemd", "--daemonize", "yes"));
-    ssize_t size = recv(fd, text, sizeof(text) - 1, 0);
-    cr_assert_gt(size, 0);
-    text[size] = '\0';
+    receive_state(fd, text, sizeof(text));
     cr_expect_eq(strncmp(text, "READY=1\n", 8), 0, "%s", text);
     stop(); /* it is still the process that was started: supervised wins over daemonize */
-    size = recv(fd, text, sizeof(text) - 1, 0);
-    cr_assert_gt(size, 0);
+    receive_state(fd, text, sizeof(text));
     cr_expect_eq(strncmp(text, "STOPPING=1\n", 11), 0);
     close(fd);
 }

@@ -14,6 +14,8 @@ admin = declare_dependency(dependencies: admin_dependencies, link_with: static_l
   'connection.c',
   'files.c',
   'programs.c',
+  'request.c',
+  'rewrite.c',
   'setup.c',
   'survey.c',
   'target.c',

@@ -1,0 +1,18 @@
+/* request.h: one request to one node, on a connection of its own. It must be safe to repeat,
+ * because it is sent again for a while if the node is loading or has no leader. */
+#pragma once
+
+#include "src/admin/core/view.h"
+#include "src/admin/target.h"
+
+/* The node must have answered the survey. A reply is valid until the next request. */
+struct outcome {
+    const redisReply *reply; /* NULL if none has arrived */
+    const char *error;       /* the error reply, or why there is no reply; NULL after a success */
+};
+
+struct outcome request_try(const struct target *target, const struct node *node,
+                           const char *const *words);
+/* An error ends the program. The message quotes only the first two words. */
+const redisReply *request(const struct target *target, const struct node *node,
+                          const char *const *words);

@@ -41,6 +41,7 @@ struct connection {
     int64_t deadline_ms, attempt_deadline_ms;
     struct buffer output;
     size_t sent, login_size; /* of the output */
+    size_t spare_size;       /* of a second login, which follows the first in the output */
     redisReader *reader;
     redisReply *reply;
     bool needs_no_password;
@@ -280,12 +281,17 @@ static const redisReply *parse_reply(struct connection *connection) {
 static void finish_login(struct connection *connection) {
     const redisReply *reply = parse_reply(connection);
     if (reply == NULL) return;
-    connection->phase = READY;
-    if (reply->type != REDIS_REPLY_ERROR) return;
     struct bytes error = bytes_of(reply->str, reply->len);
     connection->needs_no_password = text_contains(error, "without any password configured");
-    if (!connection->needs_no_password)
+    if (reply->type != REDIS_REPLY_ERROR || connection->needs_no_password) {
+        connection->phase = READY;
+        connection->sent += connection->spare_size;
+    } else if (connection->spare_size > 0) {
+        connection->login_size += connection->spare_size;
+        connection->spare_size = 0;
+    } else {
         set_failure(connection, failure_of_error_reply(error), reply->str);
+    }
 }
 
 static void advance(struct connection *connection) {
@@ -351,17 +357,23 @@ void connection_poll(struct connection *const *connections, size_t count) {
 
 /* --- Requests --------------------------------------------------------------------------------- */
 
+static void send_login(struct connection *connection, const char *password) {
+    const char *user = connection->endpoint.user;
+    if (password != NULL)
+        connection_send_words(connection, user != NULL ? WORDS("AUTH", user, password)
+                                                       : WORDS("AUTH", password));
+}
+
 struct connection *connection_open(const struct endpoint *endpoint, int timeout_ms) {
     struct connection *connection = memory_allocate(sizeof(*connection));
     *connection =
         (struct connection){.endpoint = *endpoint, .fd = -1, .reader = redisReaderCreate()};
     CHECK(connection->reader != NULL);
     connection_set_timeout(connection, timeout_ms);
-    if (endpoint->password != NULL)
-        connection_send_words(connection, endpoint->user != NULL
-                                              ? WORDS("AUTH", endpoint->user, endpoint->password)
-                                              : WORDS("AUTH", endpoint->password));
+    send_login(connection, endpoint->password);
     connection->login_size = connection->output.size;
+    if (endpoint->password != NULL) send_login(connection, endpoint->spare_password);
+    connection->spare_size = connection->output.size - connection->login_size;
     if (endpoint->socket != NULL)
         connect_to_socket(connection, endpoint->socket);
     else

@@ -19,6 +19,7 @@ struct endpoint {
     const char *socket;          /* replaces the address unless it is NULL */
     const char *user, *password; /* there is no login if the password is NULL */
     struct ssl_ctx_st *tls;      /* NULL for none */
+    const char *spare_password;  /* tried if the password is refused; may be NULL */
 };
 
 /* Paths, each of which may be NULL. Without a CA, those of the system are trusted. */

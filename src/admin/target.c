@@ -161,8 +161,8 @@ const struct target *target_open(const struct invocation *invocation) {
 }
 
 struct endpoint target_endpoint(const struct target *target, const struct address *address) {
-    struct endpoint endpoint = {*address, target->socket, target->user, target->password,
-                                target->tls};
+    struct endpoint endpoint = {*address,         target->socket, target->user,
+                                target->password, target->tls,    target->spare_password};
     const char *own = target->setup != NULL && strcmp(target->user, "admin") == 0
                           ? setup_witness_password(target->setup, address->host)
                           : NULL;

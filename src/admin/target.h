@@ -15,6 +15,7 @@ struct target {
     struct address seeds[URL_HOSTS_MAX];
     size_t seed_count;
     const char *user, *password; /* may be NULL */
+    const char *spare_password;  /* see struct endpoint */
     struct tls_files files;
     struct ssl_ctx_st *tls;
 };

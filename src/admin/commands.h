@@ -9,6 +9,9 @@
     X(status) \
     X(cli) \
     X(backup) \
+    X(set) \
+    X(password) \
+    X(rotate_secret) \
     X(help)
 /* clang-format on */
 

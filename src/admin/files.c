@@ -64,3 +64,8 @@ void file_replace(const char *path, struct bytes text) {
     }
     close(directory);
 }
+
+void file_remove(const char *path) {
+    if (unlink(path) != 0 && errno != ENOENT)
+        fail("delete it yourself", "cannot delete %s: %s", path, strerror(errno));
+}

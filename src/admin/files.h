@@ -10,3 +10,4 @@ struct bytes file_read(const char *path);
 const char *file_read_line(const char *path);
 /* Creates or replaces the file atomically and durably, with mode 0600. */
 void file_replace(const char *path, struct bytes text);
+void file_remove(const char *path); /* It need not exist. */

@@ -41,3 +41,14 @@ const redisReply *request(const struct target *target, const struct node *node,
          "%s %s failed on %s: %s", words[0], words[1] == NULL ? "" : words[1], node->name,
          outcome.error);
 }
+
+const char *request_setting(const struct target *target, const struct node *node,
+                            const char *name) {
+    const redisReply *reply = request(target, node, WORDS("CONFIG", "GET", name));
+    return reply->elements == 2 ? formatted("%s", reply->element[1]->str) : NULL;
+}
+
+bool request_has(const struct target *target, const struct node *node, const char *name) {
+    const char *value = request_setting(target, node, name);
+    return value != NULL && value[0] != '\0';
+}

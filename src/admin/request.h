@@ -16,3 +16,8 @@ struct outcome request_try(const struct target *target, const struct node *node,
 /* An error ends the program. The message quotes only the first two words. */
 const redisReply *request(const struct target *target, const struct node *node,
                           const char *const *words);
+
+/* The value that CONFIG GET shows, valid until the program ends. NULL if it shows none. */
+const char *request_setting(const struct target *target, const struct node *node, const char *name);
+/* Whether that value is not empty. */
+bool request_has(const struct target *target, const struct node *node, const char *name);

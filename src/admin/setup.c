@@ -3,13 +3,13 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <openssl/sha.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "src/admin/core/directives.h"
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"
+#include "src/admin/secrets.h"
 #include "src/admin/terminal.h"
 
 static const char *copy_path(const char *setup, const char *host) {
@@ -58,9 +58,13 @@ const char *setup_user_password(const char *setup, const char *user) {
     return file_read_line(formatted("%s/%s-password", setup, user));
 }
 
+static bool is_witness(struct bytes copy) {
+    return text_is(text_directive(copy, "raft-role"), "witness");
+}
+
 const char *setup_witness_password(const char *setup, const char *host) {
     struct bytes copy = setup_read_copy(setup, host), line, word;
-    if (!text_is(text_directive(copy, "raft-role"), "witness")) return NULL;
+    if (!is_witness(copy)) return NULL;
     const char *password = NULL;
     while (text_split(&copy, '\n', &line)) {
         if (!text_skip(&line, "user admin ")) continue;
@@ -76,13 +80,9 @@ static bool has_old_password(const char *setup, struct bytes copy) {
     while (text_split(&copy, '\n', &line)) {
         if (!text_skip(&line, "user ") || !text_split(&line, ' ', &user)) continue;
         const char *password = setup_user_password(setup, formatted("%.*s", SPAN(user)));
-        if (password == NULL || !text_contains(line, " #")) continue;
-        unsigned char hash[SHA256_DIGEST_LENGTH];
-        char digits[2 * sizeof(hash) + 1];
-        SHA256((const unsigned char *)password, strlen(password), hash);
-        for (size_t i = 0; i < sizeof(hash); i++)
-            snprintf(digits + 2 * i, 3, "%02x", hash[i]);
-        if (!text_contains(line, digits)) return true;
+        if (password != NULL && text_contains(line, " #") &&
+            !text_contains(line, secret_hash(password)))
+            return true;
     }
     return false;
 }
@@ -110,4 +110,36 @@ void setup_find_outdated(const char *setup, struct view *view) {
         else if (has_old_members(view, &view->shards[node->shard], copy))
             node->outdated_copy = "an old list of members";
     }
+}
+
+void setup_check_writable(const char *setup) {
+    if (setup != NULL && access(setup, W_OK) != 0)
+        fail("run hamok as its owner", "cannot write to %s: %s", setup, strerror(errno));
+}
+
+typedef void edit_function(struct bytes text, const char *name, const char *value,
+                           struct buffer *out);
+
+static void edit_file(const char *path, edit_function *edit, const char *name, const char *value) {
+    struct buffer text = {0};
+    edit(file_read(path), name, value, &text);
+    file_replace(path, buffer_bytes(&text));
+    buffer_clear(&text);
+}
+
+static void edit_copies(const char *setup, bool skips_witnesses, edit_function *edit,
+                        const char *name, const char *value) {
+    struct address machines[URL_HOSTS_MAX];
+    for (size_t i = setup_list_machines(setup, machines); i-- > 0;)
+        if (!skips_witnesses || !is_witness(setup_read_copy(setup, machines[i].host)))
+            edit_file(copy_path(setup, machines[i].host), edit, name, value);
+}
+
+void setup_set(const char *setup, const char *name, const char *value) {
+    edit_file(formatted("%s/common.conf", setup), directives_set, name, value);
+    edit_copies(setup, directive_rule(name)->skips_witnesses, directives_set, name, value);
+}
+
+void setup_set_password(const char *setup, const char *user, const char *hash) {
+    edit_copies(setup, true, directives_set_password, user, hash);
 }

@@ -14,3 +14,10 @@ const char *setup_user_password(const char *setup, const char *user);
 const char *setup_witness_password(const char *setup, const char *host);
 /* Sets `outdated_copy` of the nodes whose hamok.conf has an old password, secret or member list. */
 void setup_find_outdated(const char *setup, struct view *view);
+
+/* Ends the program unless it can change the set-up, which may be NULL. */
+void setup_check_writable(const char *setup);
+/* Sets a directive in common.conf, and in the hamok.conf of each machine that it concerns. */
+void setup_set(const char *setup, const char *name, const char *value);
+/* Replaces the user's passwords in the hamok.conf of each data node. */
+void setup_set_password(const char *setup, const char *user, const char *hash);

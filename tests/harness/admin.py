@@ -1,10 +1,14 @@
 """The program `hamok`, against harness clusters and against set-ups of hamok-init."""
+import contextlib
+import fcntl
 import functools
 import itertools
 import json
 import os
+import pty
 import signal
 import subprocess
+import termios
 
 from harness import build, isolation, scope
 from harness.process import Process
@@ -38,15 +42,32 @@ class Admin:
         done.stdout, done.stderr = done.stdout.decode(), done.stderr.decode()
         return done
 
+    def converse(self, words, *replies):
+        """Runs on a terminal, and types each (prompt, reply). Returns the exit status and the screen's text."""
+        ours, theirs = pty.openpty()
+        with subprocess.Popen([PROGRAM, *self.target, *words], stdin=theirs, stdout=theirs, stderr=theirs,
+                              cwd=self.directory, env=self.environment, start_new_session=True,
+                              preexec_fn=lambda: fcntl.ioctl(0, termios.TIOCSCTTY, 0)) as child:
+            os.close(theirs)
+            screen, replies = "", list(replies)
+            with contextlib.suppress(OSError):  # The terminal fails when the program has ended.
+                while piece := os.read(ours, 4096):
+                    screen += piece.decode()
+                    if replies and replies[0][0] in screen:
+                        os.write(ours, replies.pop(0)[1].encode() + b"\n")
+        os.close(ours)
+        return child.returncode, screen
+
     def status(self):
         return json.loads(self.run("status", "--json").stdout)
 
     def await_health(self, health):
         return wait_until(lambda: (status := self.status())["health"] == health and status, f"it is {health}")
 
-    def run_killed(self, request, *words):
+    def run_killed(self, request, *words, stdin=b""):
         """Kills it before that request, from 1 on. Returns whether it got so far. Needs `no_sanitizers`."""
-        done = self.run(*words, LD_PRELOAD=build.preload("killed_request"), HAMOK_KILLED_REQUEST=str(request))
+        done = self.run(*words, stdin=stdin, LD_PRELOAD=build.preload("killed_request"),
+                        HAMOK_KILLED_REQUEST=str(request))
         assert done.returncode in (0, -signal.SIGKILL), done
         return done.returncode != 0
 

@@ -12,6 +12,7 @@ Replies have the form that Connection gives them."""
 import binascii
 import contextlib
 import itertools
+import threading
 import time
 
 from harness import nodes
@@ -238,3 +239,22 @@ class Client:
     def __exit__(self, *_):
         for connection in self.connections.values():
             connection.close()
+
+
+@contextlib.contextmanager
+def writing(address, replies):
+    """Increments a key in each half of the slots."""
+    is_over = threading.Event()
+
+    def write():
+        with Connection(address) as client:
+            while not is_over.wait(0.005):
+                replies.extend(client.do("INCR", tag_in(*slots)) for slots in even_ranges(2))
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        yield
+    finally:
+        is_over.set()
+        writer.join()

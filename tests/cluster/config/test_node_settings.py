@@ -1,38 +1,16 @@
 """Changes of raft-secret and cluster at run time, and what INFO tells a program that wants to store them."""
-import contextlib
 import os
-import pathlib
 import subprocess
-import threading
 
 import pytest
 
 from harness import build, nodes, shards
 from harness.checks import check, expect
+from harness.config_files import use_file, with_files
 from harness.connection import Connection
 from harness.waits import await_fact
 
 OLD, NEW = "hidden-old", "hidden-new"
-
-
-def use_file(node, *lines):
-    """Moves raft-secret, cluster and join from the node's command line to a file, after these lines."""
-    lines = list(lines)
-    for option in ("--raft-secret", "--cluster", "--join"):
-        if option in node.command:
-            at = node.command.index(option)
-            lines.append(f"{option[2:]} {node.command[at + 1]}")
-            del node.command[at:at + 2]
-    node.config = pathlib.Path(node.directory + ".conf")
-    node.config.write_text("\n".join([*lines, ""]), encoding="utf-8")
-    node.command.insert(1, str(node.config))
-
-
-def with_files(count, arguments=(), lines=()):
-    cluster = nodes.Cluster(build.SERVER, count, arguments)
-    for node in cluster.nodes:
-        use_file(node, *lines)
-    return cluster
 
 
 def restart(node):
@@ -48,25 +26,6 @@ def expect_refusal(node, name, value, reason):
     expect(node.do("CONFIG", "GET", name), before, "the value after a refusal")
 
 
-@contextlib.contextmanager
-def writing(address, replies):
-    """Increments a key in each half of the slots."""
-    is_over = threading.Event()
-
-    def write():
-        with Connection(address) as client:
-            while not is_over.wait(0.005):
-                replies.extend(client.do("INCR", shards.tag_in(*slots)) for slots in shards.even_ranges(2))
-
-    writer = threading.Thread(target=write)
-    writer.start()
-    try:
-        yield
-    finally:
-        is_over.set()
-        writer.join()
-
-
 def test_two_shards_rotate_without_a_failed_write():
     both = shards.Shards(build.SERVER, [2, 2], [*nodes.CALM, "--slowlog-log-slower-than", "0"], spread=True,
                          standalone=True)
@@ -77,7 +36,7 @@ def test_two_shards_rotate_without_a_failed_write():
         replies, links_down = [], [node.log().count("is down") for node in members]
         for node in members:
             expect(node.do("CONFIG", "SET", "raft-secret", shards.SECRET), "+OK", "the same secret")
-        with writing(groups[0].leader().standalone, replies):
+        with shards.writing(groups[0].leader().standalone, replies):
             await_fact(lambda: len(replies) >= 10, "writes before the change")
             for node in members:
                 expect(node.do("CONFIG", "SET", "raft-secret", NEW), "+OK", "CONFIG SET")

@@ -1,0 +1,78 @@
+/* rotate_secret.c: `hamok rotate-secret`. It needs every node to answer, but not to serve: after an
+ * interruption, a node with another secret may be cut off until the command is repeated. */
+#include "src/admin/commands.h"
+#include "src/admin/core/text.h"
+#include "src/admin/files.h"
+#include "src/admin/request.h"
+#include "src/admin/rewrite.h"
+#include "src/admin/secrets.h"
+#include "src/admin/setup.h"
+#include "src/admin/survey.h"
+#include "src/admin/terminal.h"
+
+enum { LEVEL_OF_ROTATION = 24 };
+
+static void check_node(const struct target *target, const struct node *node) {
+    const char *secret = request_setting(target, node, "raft-secret");
+    if (secret == NULL || secret[0] == '\0')
+        fail("to add one, put it into the configuration of all nodes, and restart them together",
+             "%s has no raft-secret", node->name);
+    /* The node refuses even its current secret if a restart would not keep a new one. */
+    request(target, node, WORDS("CONFIG", "SET", "raft-secret", secret));
+}
+
+/* The name depends on the cluster, so that two clusters never get the same secret. */
+static const char *pending_path(const struct target *target, const struct view *view) {
+    if (target->setup != NULL) return formatted("%s/raft-secret.next", target->setup);
+    struct bytes group = answer_group(view->shards[0].reporter);
+    return formatted("raft-secret-%.8s.next", secret_hash(formatted("%.*s", SPAN(group))));
+}
+
+static int run(const struct invocation *invocation) {
+    const struct target *target = target_open(invocation);
+    static struct view view; /* reachable for a leak checker */
+    view = survey(target);
+    const struct node *end = view.nodes + view.node_count;
+    for (const struct node *node = view.nodes; node < end; node++)
+        if (node->answer != NULL && node->level < LEVEL_OF_ROTATION)
+            fail("upgrade all nodes to 0.24 or later", "%s works at feature level %lld", node->name,
+                 (long long)node->level);
+    const struct node *without_file = rewrite_check(target, &view, NULL);
+    if (without_file != NULL)
+        fail("change the secret on each node's command line and restart them together, or change "
+             "their raft-secret-file",
+             "%s has no configuration file to store a new secret", without_file->name);
+    setup_check_writable(target->setup);
+    for (const struct node *node = view.nodes; node < end; node++)
+        check_node(target, node);
+
+    const char *path = pending_path(target, &view), *secret = file_read_line(path);
+    if (secret == NULL || secret[0] == '\0') {
+        secret = secret_generate();
+        file_replace(path, bytes_of_text(formatted("%s\n", secret)));
+    } else {
+        progress("Continuing an interrupted rotation with its secret.");
+    }
+    progress("The new secret is in %s until all nodes have it. If this is interrupted, repeat the "
+             "command at once.",
+             path);
+    for (const struct node *node = view.nodes; node < end; node++)
+        request(target, node, WORDS("CONFIG", "SET", "raft-secret", secret));
+    rewrite_all(target, &view, NULL);
+    if (target->setup != NULL) setup_set(target->setup, "raft-secret", secret);
+    file_remove(path);
+    progress("All nodes have the new secret in their files. If the old one has leaked, restart "
+             "them one by one, which closes the old connections.");
+    return 0;
+}
+
+const struct command rotate_secret_command = {
+    .name = "rotate-secret",
+    .summary = "give all nodes a new raft-secret",
+    .details =
+        "Generates a raft-secret, and stores it on all nodes of all shards and in the set-up. The\n"
+        "cluster keeps serving. A repeat after an interruption uses the same secret, which is "
+        "kept\n"
+        "meanwhile in the set-up, or else in the current directory.\n",
+    .run = run,
+};

@@ -7,6 +7,7 @@
 #include "src/replica/state/availability.h"
 #include "src/replica/state/catch_up_status.h"
 #include "src/server/cluster/own_address.h"
+#include "src/server/peer/address.h"
 #include "src/server/peer/peers.h"
 #include "storages/core/structures/settings.h"
 
@@ -140,6 +141,16 @@ uint32_t profiles_own_priority(const struct config *config) {
     return may_lead ? (uint32_t)CONFIG_NUMBER(config, REPLICA_PRIORITY) : 0;
 }
 
+/* The other members link to it under the member's host, so a port on loopback does not count. */
+static uint16_t reachable_http_port(const struct config *config, const struct member *self) {
+    const char *rest = CONFIG_STRING(config, HTTP_BIND);
+    bool is_reachable = rest[0] == '\0' || (self != NULL && address_is_loopback(self->host));
+    char host[256];
+    for (int size; !is_reachable && sscanf(rest, "%255s%n", host, &size) == 1; rest += size)
+        is_reachable = !address_is_loopback(host + (host[0] == '-'));
+    return is_reachable ? (uint16_t)CONFIG_NUMBER(config, HTTP_PORT) : 0;
+}
+
 static void describe_self(const struct server *server, const struct member *self,
                           struct profile *profile) {
     const struct config *config = &server->config;
@@ -151,7 +162,7 @@ static void describe_self(const struct server *server, const struct member *self
         .tls_port = (uint16_t)CONFIG_NUMBER(config, TLS_PORT),
         .sentinel_port = (uint16_t)CONFIG_NUMBER(config, SENTINEL_PORT),
         .sentinel_tls_port = (uint16_t)CONFIG_NUMBER(config, SENTINEL_TLS_PORT),
-        .http_port = (uint16_t)CONFIG_NUMBER(config, HTTP_PORT),
+        .http_port = reachable_http_port(config, self),
         .applied_index = replica_applied_index(server->replica),
         .has_priority = true,
         .priority = profiles_own_priority(config),

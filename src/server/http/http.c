@@ -2,7 +2,6 @@
 #include "src/server/http/http.h"
 
 #include <stdatomic.h>
-#include <unistd.h>
 
 #include "base/memory.h"
 #include "src/server/cluster/status.h"
@@ -88,7 +87,9 @@ static void observe(struct http *http) {
     if (server_is_cluster_mode(http->server)) shard_view_print_info(http->server, &http->info_text);
     info_values_parse(&now->info, buffer_bytes(&http->info_text));
     member_statuses_gather(http->server, &now->members);
-    now->volume = volumes_facts(http->server->volumes).data;
+    struct volume_facts volumes = volumes_facts(http->server->volumes);
+    now->volume = volumes.data;
+    now->has_read_only_config = http->server->config_path.size > 0 && !volumes.is_config_writable;
 }
 
 static void publish(struct http *http) {
@@ -158,8 +159,6 @@ bool http_open(struct server *server, struct buffer *error) {
     server->http = http;
     http->server = http->observation.server = server;
     http->observation.round_trips = http->round_trips;
-    http->observation.has_read_only_config =
-        server->config_path.size > 0 && access(server->config_path.data, W_OK) != 0;
     atomic_store(&http->ticked_us, clock_us());
     ev_timer_init(&http->timer, on_tick, 0, TICK_US / 1e6);
     http->timer.data = http;

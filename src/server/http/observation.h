@@ -15,5 +15,5 @@ struct observation {
     struct readiness_report readiness;
     struct volume_space volume;                 /* of the data directory */
     const struct duration_buckets *round_trips; /* indexed by node id */
-    bool has_read_only_config;                  /* as of the start */
+    bool has_read_only_config;                  /* false without a file */
 };

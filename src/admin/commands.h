@@ -9,6 +9,8 @@
     X(status) \
     X(cli) \
     X(backup) \
+    X(add) \
+    X(remove) \
     X(set) \
     X(password) \
     X(rotate_secret) \

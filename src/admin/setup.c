@@ -3,7 +3,9 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "src/admin/core/directives.h"
@@ -50,6 +52,10 @@ struct bytes setup_read_copy(const char *setup, const char *host) {
     return file_read(copy_path(setup, host));
 }
 
+bool setup_is_witness(const char *setup, const char *host) {
+    return text_is(text_directive(setup_read_copy(setup, host), "raft-role"), "witness");
+}
+
 bool setup_has_tls(const char *setup) {
     return text_number(text_directive(read_common(setup), "tls-port")) > 0;
 }
@@ -58,13 +64,9 @@ const char *setup_user_password(const char *setup, const char *user) {
     return file_read_line(formatted("%s/%s-password", setup, user));
 }
 
-static bool is_witness(struct bytes copy) {
-    return text_is(text_directive(copy, "raft-role"), "witness");
-}
-
 const char *setup_witness_password(const char *setup, const char *host) {
     struct bytes copy = setup_read_copy(setup, host), line, word;
-    if (!is_witness(copy)) return NULL;
+    if (!setup_is_witness(setup, host)) return NULL;
     const char *password = NULL;
     while (text_split(&copy, '\n', &line)) {
         if (!text_skip(&line, "user admin ")) continue;
@@ -131,7 +133,7 @@ static void edit_copies(const char *setup, bool skips_witnesses, edit_function *
                         const char *name, const char *value) {
     struct address machines[URL_HOSTS_MAX];
     for (size_t i = setup_list_machines(setup, machines); i-- > 0;)
-        if (!skips_witnesses || !is_witness(setup_read_copy(setup, machines[i].host)))
+        if (!skips_witnesses || !setup_is_witness(setup, machines[i].host))
             edit_file(copy_path(setup, machines[i].host), edit, name, value);
 }
 
@@ -142,4 +144,47 @@ void setup_set(const char *setup, const char *name, const char *value) {
 
 void setup_set_password(const char *setup, const char *user, const char *hash) {
     edit_copies(setup, true, directives_set_password, user, hash);
+}
+
+void setup_set_line(const char *setup, const char *host, const char *name, const char *value) {
+    const char *path = host == NULL ? formatted("%s/common.conf", setup) : copy_path(setup, host);
+    if (access(path, F_OK) == 0) edit_file(path, directives_set, name, value);
+}
+
+/* An unused path in removed_machines. */
+static const char *place_aside(const char *setup, const char *name) {
+    const char *parent = formatted("%s/removed_machines", setup), *place;
+    struct stat owner; /* After sudo, the set-up's owner must still be able to use it. */
+    if (stat(setup, &owner) != 0 || (mkdir(parent, 0700) != 0 && errno != EEXIST) ||
+        (geteuid() == 0 && lchown(parent, owner.st_uid, owner.st_gid) != 0))
+        fail("check the permissions, and repeat the command", "cannot create %s: %s", parent,
+             strerror(errno));
+    int number = 1;
+    while (access(place = formatted("%s/%s.%d", parent, name, number), F_OK) == 0)
+        number++;
+    return place;
+}
+
+void setup_set_aside(const char *setup, const char *host) {
+    if (access(copy_path(setup, host), F_OK) != 0) return;
+    const char *place = place_aside(setup, host);
+    if (rename(formatted("%s/%s", setup, host), place) != 0)
+        fail("check the permissions, and repeat the command", "cannot move the folder %s to %s: %s",
+             host, place, strerror(errno));
+    progress("Moved the old folder of %s to %s", host, place);
+}
+
+static void drop_users(struct bytes text, const char *name, const char *value, struct buffer *out) {
+    for (struct bytes line; text_split(&text, '\n', &line);)
+        if (text_directive(line, "user").size == 0) buffer_append_format(out, "%.*s\n", SPAN(line));
+    directives_set(text, name, value, out);
+}
+
+void setup_drop_users(const char *setup, const char *host) {
+    struct bytes copy = setup_read_copy(setup, host);
+    if (!text_contains(copy, "\nuser admin ")) return;
+    const char *place = place_aside(setup, formatted("%s.conf", host));
+    file_replace(place, copy);
+    edit_file(copy_path(setup, host), drop_users, "user default", "off");
+    progress("Saved the old hamok.conf of %s as %s", host, place);
 }

@@ -8,6 +8,7 @@
 size_t setup_list_machines(const char *setup, struct address machines[static URL_HOSTS_MAX]);
 /* The text of the machine's hamok.conf. Empty if it has no folder. */
 struct bytes setup_read_copy(const char *setup, const char *host);
+bool setup_is_witness(const char *setup, const char *host);
 bool setup_has_tls(const char *setup);
 /* NULL if the set-up has no such password. */
 const char *setup_user_password(const char *setup, const char *user);
@@ -21,3 +22,11 @@ void setup_check_writable(const char *setup);
 void setup_set(const char *setup, const char *name, const char *value);
 /* Replaces the user's passwords in the hamok.conf of each data node. */
 void setup_set_password(const char *setup, const char *user, const char *hash);
+/* Replaces or adds a directive in that file, or without a host in common.conf, if the file exists.
+ */
+void setup_set_line(const char *setup, const char *host, const char *name, const char *value);
+/* Moves the machine's folder, if it has one, to removed_machines. It is never deleted, because it
+ * may have the last copy of the users' rules. */
+void setup_set_aside(const char *setup, const char *host);
+/* Takes the users out of a data node's hamok.conf, after saving that file in removed_machines. */
+void setup_drop_users(const char *setup, const char *host);

@@ -2,6 +2,7 @@
 output: installation, migration, bootstrap, backup, restore, node replacement and daily operations."""
 import dataclasses
 import os
+import re
 import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -18,6 +19,7 @@ BACKUP = "docs/operate/backup-and-restore.md"
 CLUSTER = "docs/start/cluster.md"
 MEMBERSHIP = "docs/operate/membership.md"
 WITNESS = "docs/operate/witness.md"
+STATUS = "redis-cli --raw RAFT STATUS"
 # With "greeting", the 20000 keys of the manual's examples.
 FILL = """redis-cli EVAL "for i = 2, 20000 do redis.call('SET', i, i) end" 0"""
 
@@ -55,7 +57,13 @@ def test_migration(prepared):
 def test_hamok_init(prepared):
     site = Site(prepared, "abcd")
     site.follow(CLUSTER, "Set up a cluster with one command")
-    site.follow(CLUSTER, "Add a machine")
+    add, start = Section(CLUSTER, "Add a machine").sessions()
+    clients = "hamok cli CLIENT LIST"
+    with ThreadPoolExecutor(1) as other_terminal:
+        added = other_terminal.submit(site.run, add)
+        await_fact(lambda: added.done() or "cmd=raft|add" in site.execute(site.machines["a"], clients)[1], "it waits")
+        site.run(start)
+        added.result()
 
 
 def daily_operations(site):
@@ -93,10 +101,9 @@ def recover_lost_quorum(site):
 
 def replace_dead_node(site):
     section = Section(MEMBERSHIP, "Replace a dead node")
-    find_id, announce, start, verify = section.sessions()
+    announce, start = section.sessions()
     site.expect("a", "redis-cli RAFT TRANSFER 2", "OK")
     site.kill("c")
-    site.run(find_id)
     site.configure("d", section)
     with ThreadPoolExecutor(1) as other_terminal:
         announced = other_terminal.submit(site.run, announce)
@@ -105,7 +112,7 @@ def replace_dead_node(site):
                    "RAFT ADD waits")
         site.run(start)
         announced.result()
-    site.run(verify)
+    await_fact(lambda: re.search(r"d.example:6379 +voter", site.execute(site.machines["a"], STATUS)[1]), "d votes")
     site.expect("d", "redis-cli GET greeting", '"hello"')
 
 

@@ -289,8 +289,7 @@ static void add_shards(struct view *view, const struct answer *home, int64_t uni
     }
 }
 
-/* A single node calls itself 127.0.0.1, whichever name the user has for it. */
-static const struct address *shown_address(const struct node *node) {
+const struct address *view_address(const struct node *node) {
     bool has_better = node->answer != NULL && node->answer->address.port != 0 &&
                       address_is_loopback(&node->address) &&
                       !address_is_loopback(&node->answer->address);
@@ -298,10 +297,10 @@ static const struct address *shown_address(const struct node *node) {
 }
 
 static void name_node(const struct view *view, struct node *node) {
-    const struct address *address = shown_address(node);
+    const struct address *address = view_address(node);
     size_t uses = 0;
     for (size_t i = 0; i < view->node_count; i++)
-        uses += strcmp(shown_address(&view->nodes[i])->host, address->host) == 0;
+        uses += strcmp(view_address(&view->nodes[i])->host, address->host) == 0;
     snprintf(node->name, sizeof(node->name), "%s",
              uses > 1 ? address_text(address).text : address->host);
 }

@@ -77,6 +77,8 @@ struct answer *view_add_answer(struct view *view, const struct address *address)
 void view_build(struct view *view, int64_t unix_seconds);
 void view_clear(struct view *view);
 
+/* The node's address for users. A single node calls itself 127.0.0.1, whichever name they use. */
+const struct address *view_address(const struct node *node);
 /* The shard's leader if it has answered, or NULL. */
 const struct node *view_leader(const struct view *view, size_t shard);
 /* The best data node for a client, or NULL. It serves if any does. As a last resort, it is one that

@@ -30,6 +30,7 @@ REFUSED = [
     (["--add", "--renew"], 2, "only one of"),
     (["--add", "--no-tls", "a"], 2, "keeps the options"),
     (["--renew", "a"], 2, "takes no host"),
+    (["--quiet", "a"], 2, "needs --add"),
     (["--add", "a"], 1, "no set-up"),
     (["--renew"], 1, "no set-up"),
     (["--dir", "no/such", "a"], 1, "does not exist"),

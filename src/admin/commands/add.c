@@ -1,0 +1,199 @@
+/* add.c: `hamok add`. A new node asks to join by itself. RAFT ADD only waits for it, finds the
+ * cause if it does not come, and opens the peer port of a single node. */
+#include <time.h>
+
+#include "src/admin/commands.h"
+#include "src/admin/core/text.h"
+#include "src/admin/core/verdict.h"
+#include "src/admin/machine.h"
+#include "src/admin/request.h"
+#include "src/admin/setup.h"
+#include "src/admin/terminal.h"
+
+enum { DEFAULT_TIMEOUT_SECONDS = 600, REFUSALS_MAX = 5 };
+
+static struct addition {
+    struct membership cluster;
+    const char *name, *old_name; /* as the user gave them; old_name may be NULL */
+    struct address address, old;
+    bool replaces_itself, replaces_other;
+    int64_t timeout_seconds;
+    int64_t earlier_ids; /* a bit for each member that had another address at the start */
+    int refusals;        /* in a row */
+} add;
+
+/* The member or the folder at this address decides, so a forgotten flag changes no role. */
+static bool choose_witness(const struct node *node, bool has_flag) {
+    const char *setup = add.cluster.target.setup;
+    bool has_folder = setup != NULL && setup_read_copy(setup, add.address.host).size > 0;
+    if (node == NULL && !has_folder) return has_flag;
+    bool is_witness = node != NULL ? node->is_witness : setup_is_witness(setup, add.address.host);
+    if (has_flag && !is_witness)
+        fail(formatted("omit --witness, or first run: hamok remove %s", add.name),
+             "%s is set up as a data node", add.name);
+    return is_witness;
+}
+
+static void check_old(const struct node *node, bool is_witness, bool has_yes) {
+    const struct view *view = &add.cluster.view;
+    const struct node *old = members_find(view, &add.old);
+    if (old == NULL && (node == NULL || !node->is_voter))
+        fail("give --replace a name that hamok status shows", "%s is not a member", add.old_name);
+    if (old == NULL || !add.replaces_other) return;
+    bool has_other_data = false;
+    for (const struct node *other = view->nodes; other < view->nodes + view->node_count; other++)
+        has_other_data |= other != old && other->is_voter && !other->is_witness;
+    if (is_witness && !has_other_data)
+        fail("omit --witness", "a witness cannot replace the last data node");
+    if (node != NULL && node->is_voter)
+        confirm(has_yes, formatted("%s is a voter already. Remove %s?", node->name, old->name));
+}
+
+static void prepare(const struct invocation *invocation) {
+    const struct view *view = &add.cluster.view;
+    const struct node *node = members_find(view, &add.address);
+    enum add_step step = members_add_step(view, &add.address, add.replaces_itself);
+    if (step == ADD_AWAIT_VOTER && node->is_voter && members_is_lost(node))
+        fail(formatted("start it, or if its data is lost, run: hamok add %s --replace %s",
+                       node->name, node->name),
+             "%s is a member already, but does not work", node->name);
+    membership_check_files(&add.cluster, add.replaces_other ? members_find(view, &add.old) : NULL);
+    bool is_witness = choose_witness(node, invocation_option(invocation, "--witness") != NULL);
+    if (add.old_name != NULL)
+        check_old(node, is_witness, invocation_option(invocation, "--yes") != NULL);
+    for (size_t i = 0; i < view->node_count && node == NULL; i++)
+        add.earlier_ids |= 1LL << (view->nodes[i].id & 31);
+    if (step == ADD_FINISH) progress("%s is a working member already", node->name);
+    if (step == ADD_JOIN || (step == ADD_REPLACE && node->state != NODE_JOINING))
+        machine_prepare(&add.cluster, &add.address, is_witness);
+}
+
+/* Returns what it waits for. The short timeout ends a REPLACE soon after this program. */
+static const char *announce(const struct node *replaced) {
+    const struct address_text address = address_text(&add.address);
+    const char *id = replaced == NULL ? NULL : formatted("%lld", (long long)replaced->id);
+    struct outcome outcome = request_try(
+        &add.cluster.target, view_data_node(&add.cluster.view),
+        WORDS("RAFT", "ADD", address.text, "TIMEOUT", "2000", id == NULL ? NULL : "REPLACE", id));
+    const char *error = outcome.error, *waiting = formatted("%s to join", add.name);
+    /* A success that never shows in the members belongs to a member with another name. */
+    if (error == NULL) error = "it is a member under another name, which hamok status shows";
+    const char *end = strstr(error, ", after "), *cause = strchr(error, '(');
+    bool is_refused = outcome.reply != NULL && end == NULL && strstr(error, "CLUSTERDOWN") == NULL;
+    add.refusals = is_refused ? add.refusals + 1 : 0;
+    if (add.refusals == REFUSALS_MAX)
+        fail(strstr(error, "NOPERM") != NULL ? failure_advice(FAILURE_PERMISSION)
+                                             : "remove that cause, and repeat the command",
+             "cannot add %s: %s", add.name, error);
+    if (end == NULL || cause == NULL || cause > end) return waiting;
+    return formatted("%s %.*s", waiting, (int)(end - cause), cause);
+}
+
+static const char *describe_wait(const struct node *node) {
+    struct bytes line = answer_field(add.cluster.view.shards[0].reporter,
+                                     formatted("raft_catch_up%lld", (long long)node->id));
+    int64_t total = text_number(text_part(line, "total_bytes"));
+    if (total > 0)
+        return formatted("%s to catch up (%.*s: %.0f%%)", add.name, SPAN(text_part(line, "phase")),
+                         100.0 * (double)text_number(text_part(line, "done_bytes")) /
+                             (double)total);
+    if (members_works(node) && node->answer == NULL)
+        return formatted("an answer of %s, which votes (%s)", add.name, node->error);
+    if (node->state == NODE_LEARNING) return formatted("%s to catch up", add.name);
+    return formatted("%s to vote (%s%s%.*s)", add.name, verdict_state_name(node),
+                     node->trouble.size > 0 ? ": " : "", SPAN(node->trouble));
+}
+
+/* Returns what it waits for, or NULL once the node votes and has its settings. */
+static const char *advance(void) {
+    const struct node *node = members_find(&add.cluster.view, &add.address);
+    switch (members_add_step(&add.cluster.view, &add.address, add.replaces_itself)) {
+    case ADD_AWAIT_LEADER:
+        return "the cluster to serve again";
+    case ADD_JOIN:
+    case ADD_REPLACE:
+        return announce(node);
+    case ADD_AWAIT_VOTER:
+        return describe_wait(node);
+    case ADD_FINISH:
+        break;
+    }
+    return machine_copy_settings(&add.cluster, node) ? NULL : "the settings of the data nodes";
+}
+
+static void await_voter(void) {
+    const char *waiting, *shown = "";
+    for (time_t changed = time(NULL); (waiting = advance()) != NULL;) {
+        if (strcmp(waiting, shown) != 0) {
+            progress("Waiting for %s", waiting);
+            shown = waiting;
+            if (strstr(waiting, "%)") != NULL) changed = time(NULL);
+        }
+        if (time(NULL) - changed >= add.timeout_seconds)
+            fail(formatted("start the node, or check its server log and the firewall, and repeat "
+                           "the command%s%s",
+                           add.replaces_itself ? "" : ". To give up, run: hamok remove ",
+                           add.replaces_itself ? "" : add.name),
+                 "timed out waiting for %s", waiting);
+        membership_refresh(&add.cluster);
+    }
+}
+
+static int run(const struct invocation *invocation) {
+    struct membership *cluster = &add.cluster;
+    const char *timeout = invocation_option(invocation, "--timeout");
+    add.timeout_seconds =
+        timeout == NULL ? DEFAULT_TIMEOUT_SECONDS : text_number(bytes_of_text(timeout));
+    if (add.timeout_seconds < 0) misuse("write it like: --timeout 60", "--timeout needs a number");
+    membership_open(cluster, invocation);
+    add.name = invocation->arguments[0];
+    add.address = membership_resolve(cluster, add.name);
+    add.old_name = invocation_option(invocation, "--replace");
+    if (add.old_name != NULL) add.old = membership_resolve(cluster, add.old_name);
+    add.replaces_itself = address_equal(&add.old, &add.address);
+    add.replaces_other = add.old_name != NULL && !add.replaces_itself;
+    prepare(invocation);
+    await_voter();
+    /* RAFT ADD gives the host name to a member that was listed under its IP address. */
+    if ((add.earlier_ids >> (members_find(&cluster->view, &add.address)->id & 31) & 1) != 0) {
+        membership_store(cluster);
+        fail("to add a machine, give its name", "%s was a member already, and now has this name",
+             add.name);
+    }
+    progress("%s is a voter", add.name);
+    const struct node *old = add.replaces_other ? members_find(&cluster->view, &add.old) : NULL;
+    if (old != NULL) {
+        membership_check_removal(cluster, old);
+        membership_remove(cluster, &add.old);
+    }
+    membership_store(cluster);
+    if (add.replaces_other) membership_retire(cluster, &add.old);
+    if (!add.replaces_itself)
+        progress("Add %s to the clients' Sentinels, if any. A data node also belongs in their DNS "
+                 "name.",
+                 add.name);
+    return 0;
+}
+
+static const struct option_row options[] = {
+    {"--witness", NULL, "the machine votes and stores the data, but serves no clients"},
+    {"--replace", "OLD", "then remove this member, which may be down, or be HOST itself"},
+    {"--timeout", "SECONDS", "give up after this long without progress (default: 600)"},
+    {0},
+};
+
+const struct command add_command = {
+    .name = "add",
+    .arguments = "HOST",
+    .summary = "add a machine, or replace one",
+    .details =
+        "Writes the machine's folder in the set-up directory, or else a configuration file here, "
+        "and\n"
+        "prints how to start it. Once it votes, it gets the settings on which the data nodes "
+        "agree,\n"
+        "and all nodes store the new list of members. If it is interrupted, repeat the command.\n",
+    .options = options,
+    .arguments_min = 1,
+    .arguments_max = 1,
+    .run = run,
+};

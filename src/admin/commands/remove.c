@@ -1,0 +1,64 @@
+/* remove.c: `hamok remove`. */
+#include "src/admin/commands.h"
+#include "src/admin/core/text.h"
+#include "src/admin/membership.h"
+#include "src/admin/setup.h"
+#include "src/admin/terminal.h"
+
+/* Whether an interrupted removal, or an addition that was given up, has left something. */
+static bool has_traces(const struct membership *cluster, const struct address *address) {
+    const struct view *view = &cluster->view;
+    const char *setup = cluster->target.setup,
+               *item = formatted(",%s,", address_text(address).text);
+    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
+        if (node->answer != NULL && answer_field(node->answer, "config_file").size > 0 &&
+            strstr(formatted(",%s,", membership_setting(cluster, node, "cluster")), item) != NULL)
+            return true;
+    return setup != NULL && address->port == DEFAULT_PORT &&
+           setup_read_copy(setup, address->host).size > 0;
+}
+
+static void ask(const struct view *view, const struct node *node, bool has_yes) {
+    int voters = members_count_voters(view, node);
+    const char *warning =
+        !node->is_voter   ? ""
+        : voters < 3      ? " The cluster will then survive no failure."
+        : voters % 2 == 0 ? " An even number of voters tolerates no more failures than one less."
+                          : "";
+    confirm(has_yes, formatted("Remove %s%s? It can return only with an empty data directory.%s",
+                               node->is_voter ? "" : "the learner ", node->name, warning));
+}
+
+static int run(const struct invocation *invocation) {
+    static struct membership cluster;
+    membership_open(&cluster, invocation);
+    struct address address = membership_resolve(&cluster, invocation->arguments[0]);
+    const struct node *node = members_find(&cluster.view, &address);
+    if (node != NULL) membership_check_removal(&cluster, node);
+    membership_check_files(&cluster, node);
+    bool is_known = node != NULL || has_traces(&cluster, &address);
+    if (node != NULL) {
+        ask(&cluster.view, node, invocation_option(invocation, "--yes") != NULL);
+        membership_remove(&cluster, &address);
+    }
+    /* Without a set-up, a run that has ended between CONFIG SET and REWRITE leaves no trace. */
+    if (is_known || cluster.target.setup == NULL) membership_store(&cluster);
+    if (!is_known)
+        fail("use a name that hamok status shows", "%s is not a member", invocation->arguments[0]);
+    if (members_find(&cluster.view, &address) == NULL) membership_retire(&cluster, &address);
+    return 0;
+}
+
+const struct command remove_command = {
+    .name = "remove",
+    .arguments = "HOST",
+    .summary = "remove a member",
+    .details = "Removes the member, which may be down or the leader, and stores the new list on "
+               "the other\n"
+               "nodes. It refuses if the quorum or the last data node would be lost. The machine's "
+               "folder\n"
+               "in the set-up directory moves to removed_machines.\n",
+    .arguments_min = 1,
+    .arguments_max = 1,
+    .run = run,
+};

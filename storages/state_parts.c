@@ -641,6 +641,34 @@ static void clear_renamed(struct storages *storages) {
 static const struct state_part renamed_part = {
     .name = RDB_AUX_RENAMED, .save = save_renamed, .load = load_renamed, .clear = clear_renamed};
 
+/* --- RAFT RESTORE, and the mark of incomplete data, which follows from other parts ------------ */
+
+static void save_restore(const struct storages *storages, struct part_writer *writer) {
+    if (storages->restore.id != 0) restore_state_save(&storages->restore, &writer->value);
+}
+
+static bool load_restore(struct storages *storages, struct aux_field field) {
+    return restore_state_load(&storages->restore, field.value);
+}
+
+static uint64_t digest_restore(const struct storages *storages, uint64_t digest) {
+    return restore_state_digest(&storages->restore, digest);
+}
+
+static const struct state_part restore_part = {
+    .name = RDB_AUX_RESTORE, .save = save_restore, .load = load_restore, .digest = digest_restore};
+
+static void save_incomplete(const struct storages *storages, struct part_writer *writer) {
+    if (storages_incomplete_error(storages) != NULL) buffer_append_byte(&writer->value, '1');
+}
+
+static bool load_incomplete(struct storages *storages, struct aux_field field) {
+    return storages_incomplete_error(storages) != NULL && bytes_equal(field.value, BYTES("1"));
+}
+
+static const struct state_part incomplete_part = {
+    .name = RDB_AUX_INCOMPLETE, .save = save_incomplete, .load = load_incomplete};
+
 /* --- the two orders: both are released formats, so add new rows at the end -------------------- */
 
 /* clang-format off */
@@ -672,6 +700,8 @@ static const struct state_part *const file_order[] = {
     &edits_part,
     &kills_part,
     &renamed_part,
+    &restore_part,
+    &incomplete_part,
 };
 
 static const struct state_part *const digest_order[] = {
@@ -694,6 +724,7 @@ static const struct state_part *const digest_order[] = {
     &cuts_part,
     &edits_part,
     &kills_part,
+    &restore_part,
 };
 /* clang-format on */
 

@@ -9,7 +9,7 @@
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/core/scripts/scripts.h"
-#include "storages/core/structures/source_state.h"
+#include "storages/core/structures/restore_state.h"
 #include "storages/generic/intake.h"
 
 static void destroy(void *object) {
@@ -175,9 +175,8 @@ static struct run_result run_program(struct command_call *call,
                     "ERR Can not execute a script with write flag using *_ro command.");
         return (struct run_result){0};
     }
-    if (shebang->is_there && !writes_nothing &&
-        source_is_followed(storages_source(call->storages))) {
-        reply_error(call->reply, REPLY_READ_ONLY);
+    if (shebang->is_there && !writes_nothing && storages_read_only_error(call->storages) != NULL) {
+        reply_error(call->reply, storages_read_only_error(call->storages));
         return (struct run_result){0};
     }
     const struct meter *meter = storages_meter(call->storages);

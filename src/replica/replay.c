@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "src/replica/node_internal.h"
+#include "src/replica/source/source_apply.h"
 #include "storages/core/effects/effects.h"
 #include "storages/core/scripts/scripts.h"
 #include "storages/shards/shard_recovery.h"
@@ -101,6 +102,7 @@ struct storages *replay_recover(struct replay *replay, struct snapshot_head *hea
         origins_close(&replica->origins, id);
     }
     if (storages_shards(storages) != NULL && !shards_recover(&apply, &shard)) return NULL;
+    source_apply_recovery(replica);
     effects_change_id(storages_effects(storages), head->position.hash);
     storages_mix_digest(storages, head->position.hash);
     /* A new index, so that the operator's confirmation of the old one cannot match again. */

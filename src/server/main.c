@@ -20,6 +20,7 @@
 #include "src/server/control/cluster_directives.h"
 #include "src/server/control/control.h"
 #include "src/server/control/witness.h"
+#include "src/server/export/check_dump.h"
 #include "src/server/export/convert_dump.h"
 #include "src/server/export/export.h"
 #include "src/server/export/export_options.h"
@@ -62,6 +63,7 @@ static int print_help(void) {
            "                     --restore-point ID]\n"
            "       hamok-server --dir DIR --list\n"
            "       hamok-server --dir DIR --recover [--confirm INDEX] [--skip INDEX[:RECORD],...]\n"
+           "       hamok-server --check-dump FILE [--rdb-version-check relaxed]\n"
            "       hamok-server --convert-dump IN OUT --for valkey|redis-7.0\n"
            "                    [--keep-modules json|bloom|search|timeseries|all]\n"
            "                    [--drop-modules] [--rdb-version-check relaxed]\n"
@@ -373,6 +375,7 @@ int main(int count, char **arguments) {
         const char *option = arguments[1];
         if (strcmp(option, "-v") == 0 || strcmp(option, "--version") == 0) return print_version();
         if (strcmp(option, "-h") == 0 || strcmp(option, "--help") == 0) return print_help();
+        if (strcmp(option, "--check-dump") == 0) return check_dump_main(count - 2, arguments + 2);
         if (strcmp(option, "--merge-dumps") == 0) return merge_dumps_main(count - 2, arguments + 2);
     }
     if (convert_dump_is_requested(count - 1, arguments + 1))

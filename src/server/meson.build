@@ -175,6 +175,7 @@ server_sources = files(
   'disk/known_dumps.c',
   'disk/own_files.c',
   'disk/paced_writer.c',
+  'export/check_dump.c',
   'export/convert_dump.c',
   'export/export.c',
   'export/export_cuts.c',

@@ -185,7 +185,8 @@ static void purge_unloaded_data(struct server *server) {
 static void note_transfers(struct server *server) {
     status_log_transfers(&server->event_loop->status_log, server);
     catch_up_log_update(&server->event_loop->catch_up_log, server);
-    if (!replica_is_unloaded(server->replica) && server_source(server)->phase != SOURCE_LOADING)
+    if (!replica_is_unloaded(server->replica) &&
+        !storages_loads_file(replica_storages(server->replica)))
         server->loaded_us = server->turn_began_us;
     purge_unloaded_data(server);
 }

@@ -12,6 +12,7 @@ const char *cluster_mode_obstacle(const struct storages *storages, bool keeps_da
     /* A source may write to any database, and its commands cannot be refused. */
     if (source_is_followed(&storages->source))
         return "the cluster follows a Redis: run REPLICAOF NO ONE first";
+    if (storages->restore.phase != RESTORE_NONE) return "a restore has not finished";
     for (unsigned db = 1; !keeps_databases && db < storages_database_count(storages); db++) {
         if (storages_db_size(storages, (uint8_t)db) == 0) continue;
         snprintf(room, CLUSTER_OBSTACLE_SIZE,

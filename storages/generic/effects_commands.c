@@ -3,7 +3,7 @@
 
 #include "storages/core/effects/effects.h"
 #include "storages/core/keyspace/storages.h"
-#include "storages/core/structures/source_state.h"
+#include "storages/core/structures/restore_state.h"
 
 static void turn_on(struct command_call *call) {
     struct effects_timing timing;
@@ -15,6 +15,9 @@ static void turn_on(struct command_call *call) {
         effects_renew(effects, timing);
     } else if (source_is_followed(storages_source(call->storages))) {
         reply_error(call->reply, "ERR the cluster follows a Redis and has no stream of its own");
+        return;
+    } else if (storages_incomplete_error(call->storages) != NULL) {
+        reply_error(call->reply, storages_incomplete_error(call->storages));
         return;
     } else {
         effects_begin(effects, call->seed, timing, NULL);

@@ -115,7 +115,7 @@ static const struct item *draw(struct storages *storages, unsigned db) {
 
 bool eviction_is_enabled(const struct storages *storages) {
     return storages->settings.maxmemory_policy != EVICT_NOTHING &&
-           storages_level(storages) >= LEVEL_OF_EVICTION && !source_is_followed(&storages->source);
+           storages_level(storages) >= LEVEL_OF_EVICTION && !storages_is_read_only(storages);
 }
 
 /* Only feeds and the keys of a moving slot are exempt. If there are many, they are about to leave.

@@ -176,8 +176,8 @@ static void run_pfcount(struct command_call *call) {
     work_add(call->storages, 2 * COST_REGISTERS);
     count = hyperloglog_estimate(registers);
     reply_integer(call->reply, (int64_t)count);
-    bool is_replica = source_is_followed(storages_source(call->storages));
-    if (!is_one || (is_replica && !command_is_from_source(call))) return;
+    bool is_read_only = storages_read_only_error(call->storages) != NULL;
+    if (!is_one || (is_read_only && !command_is_from_source(call))) return;
     /* The cached count is not worth voiding the copy of a slot that is being migrated. */
     if (storages_key_is_frozen(call->storages, call->db, call->args[1])) return;
     if (call->only_reads)

@@ -3,6 +3,8 @@ storages_sources += files(
   'aof_rewrite.c',
   'index_record_read.c',
   'index_record_write.c',
+  'live_load.c',
+  'live_restore.c',
   'rdb_convert.c',
   'rdb_encoder.c',
   'rdb_file.c',

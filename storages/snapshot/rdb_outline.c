@@ -39,6 +39,7 @@ static enum rdb_progress read_name_or_value(struct rdb_outline_reader *reader) {
     if (progress != RDB_GO_ON) return progress;
     if (reader->expected == OUTLINE_NAME) {
         reader->is_effects_field = bytes_equal(string, BYTES(RDB_AUX_EFFECTS));
+        reader->outline.is_incomplete |= bytes_equal(string, BYTES(RDB_AUX_INCOMPLETE));
         reader->expected = OUTLINE_VALUE;
         return RDB_GO_ON;
     }

@@ -17,6 +17,7 @@ struct rdb_outline {
     unsigned version;
     uint64_t head_size;           /* the header and the AUX fields that follow it, in bytes */
     struct effects_state effects; /* off if the file has none */
+    bool is_incomplete;           /* it has RDB_AUX_INCOMPLETE */
 };
 
 /* Zeroed: at the beginning of a file. */

@@ -645,6 +645,10 @@ static enum rdb_progress state_aux_value(struct rdb_reader *reader) {
     is_imported |= reader->options.keeps_shards && bytes_equal(name, BYTES(RDB_AUX_SHARDS));
     if (reader->options.mode == RDB_LITERAL || is_imported)
         return take_our_field(reader, name, value);
+    if (reader->loader.source.level >= LEVEL_OF_RESTORE &&
+        bytes_equal(name, BYTES(RDB_AUX_INCOMPLETE)))
+        return malformed(reader, "this snapshot has no data, because a restore or a full sync had "
+                                 "not finished: use a backup");
     reader->is_ours |= bytes_equal(name, BYTES(RDB_AUX_FORMAT));
     if (reader->options.level == 0 && bytes_equal(name, BYTES(RDB_AUX_SHARDS)))
         note_missing_slots(reader, value);

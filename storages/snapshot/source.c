@@ -3,12 +3,11 @@
 
 #include "base/number.h"
 #include "storages/core/effects/effects.h"
-#include "storages/core/keyspace/key_change.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/waiters.h"
 #include "storages/generic/enabled_modules.h"
-#include "storages/snapshot/rdb_read.h"
+#include "storages/snapshot/live_load.h"
 
 enum {
     REPLY_BYTES_MAX = 4096, /* replies are kept only for the text of an error */
@@ -29,19 +28,11 @@ static void set_link_down(struct storages *storages) {
     storages->source.is_linked = false;
 }
 
-static void flush_data(struct storages *storages) {
-    struct command_call call = {.storages = storages};
-    for (unsigned db = 0; db < storages_database_count(storages); db++)
-        keyspace_flush(&call, (uint8_t)db);
-    keyspace_end_flush(&call);
-    storages_flush_libraries(storages);
-}
-
 /* Half a data set must never become visible. */
 static void drop_partial_load(struct storages *storages) {
     if (storages->source.phase != SOURCE_LOADING) return;
-    storages_drop_source_reader(storages);
-    flush_data(storages);
+    live_load_drop(storages);
+    storages->source.is_incomplete = storages->level >= LEVEL_OF_RESTORE;
     set_id(&storages->source, (struct bytes){0});
     storages->source.offset = storages->source.source_offset = 0;
 }
@@ -144,8 +135,7 @@ void source_stop(struct storages *storages, enum source_stop kind, struct bytes 
 void source_begin_sync(struct storages *storages, const struct source_sync *sync) {
     struct source_state *source = &storages->source;
     CHECK(source_is_followed(source) && source->phase != SOURCE_LOADING);
-    effects_end(storages_effects(storages));
-    flush_data(storages);
+    live_load_begin(storages, 0); /* Only the source expires keys. */
     set_link_down(storages);
     set_id(source, sync->id);
     source_set_error(source, (struct bytes){0});
@@ -154,15 +144,6 @@ void source_begin_sync(struct storages *storages, const struct source_sync *sync
     source->loaded_bytes = 0;
     source->total_bytes = sync->total_bytes;
     source->heard_ms = storages->now_ms;
-    /* No `bytes_total`: a size that the source merely claims must not allocate anything. */
-    storages->source_reader = rdb_reader_create(&(struct rdb_read_options){
-        .storages = storages,
-        .mode = RDB_IMPORT,
-        .level = storages->level,
-        .has_absolute_expiry = true,
-        .is_relaxed = storages->settings.rdb_version_is_relaxed != 0,
-    });
-    storages->destroy_source_reader = rdb_reader_destroy;
 }
 
 /* These become part of the replicated state. Below LEVEL_OF_FOREIGN_FILES there is no remedy. */
@@ -187,14 +168,8 @@ static void stop_loading(struct storages *storages) {
 
 void source_load(struct storages *storages, struct bytes piece) {
     CHECK(storages->source.phase == SOURCE_LOADING);
-    /* The flushed data is freed faster than the new data arrives. */
-    (void)storages_free_some(storages, piece.size / 2);
-    enum error error = rdb_reader_feed(storages->source_reader, piece);
+    enum error error = live_load_feed(storages, piece);
     storages->source.loaded_bytes += piece.size;
-    /* CONFIG SET may have removed the reader's database while it was still empty. */
-    for (unsigned db = storages->databases_allocated; db-- > storages->settings.databases;)
-        if (storages_db_size(storages, (uint8_t)db) > 0)
-            storages_include_database(storages, (uint8_t)db);
     if (error != ERROR_NONE) stop_loading(storages);
 }
 
@@ -222,13 +197,10 @@ void source_finish_sync(struct storages *storages) {
     source->phase = SOURCE_STREAMING;
     source->is_linked = true;
     source->may_replace = false;
-    struct rdb_read_statistics statistics = rdb_reader_statistics(storages->source_reader);
-    storages->source_skipped_modules = statistics.skipped_modules;
-    storages_need_modules(storages, statistics.modules);
-    storages_drop_source_reader(storages);
-    for (unsigned db = 0; db < storages_database_count(storages); db++)
-        keyspace_announce(storages,
-                          &(struct key_change){.cause = CHANGE_SYNC_END, .db = (uint8_t)db});
+    source->is_incomplete = false;
+    storages->source_skipped_modules =
+        rdb_reader_statistics(storages->source_reader).skipped_modules;
+    live_load_finish(storages);
 }
 
 void source_abort_sync(struct storages *storages, struct bytes error) {

@@ -9,6 +9,9 @@
 #include "storages/generic/enabled_modules.h"
 #include "storages/search/schema/schema_set.h"
 
+static const char restore_unfinished[] =
+    "ERR a restore has not finished: run hamok restore FILE, or RAFT RESTORE CANCEL";
+
 static const char *parse_address(const struct bytes *args, struct source_address *address) {
     int64_t port;
     if (!number_parse_i64(args[1], &port) || port < 0 || port > UINT16_MAX)
@@ -84,7 +87,9 @@ static bool already_follows(const struct source_state *source, struct source_add
 static void follow(struct command_call *call, struct source_address address, bool discards,
                    bool keeps_modules) {
     struct storages *storages = call->storages;
-    if (!discards && already_follows(&storages->source, address)) {
+    if (storages->restore.phase != RESTORE_NONE) {
+        reply_error(call->reply, restore_unfinished);
+    } else if (!discards && already_follows(&storages->source, address)) {
         reply_simple(call->reply, "OK Already connected to specified master");
     } else if (!discards && has_own_data(storages)) {
         reply_error(call->reply, "ERR the cluster has data that a full sync would delete: use "
@@ -143,6 +148,7 @@ static const char *hand_over(const struct command_call *call) {
     if (!number_parse_u64(call->args[5], &offset)) return REPLY_NOT_INTEGER;
     if (source_is_followed(&storages->source))
         return "ERR FAILOVER is not valid when server is a replica.";
+    if (storages->restore.phase != RESTORE_NONE) return restore_unfinished;
     const struct effects_state *effects = storages_effects_state(storages);
     if (!effects->is_on || !bytes_equal(call->args[4], bytes_of_text(effects->id)) ||
         offset != effects->offset)

@@ -23,6 +23,11 @@ bool exec_conditions_hold(struct replica *replica, const struct command_record *
     struct command_call call;
     if (run_begin(replica, RUN_CONDITIONS, caller, &exec, reply, &call) != RUN_ALLOWED)
         return false;
+    const char *incomplete = storages_incomplete_error(replica->storages);
+    if (incomplete != NULL && storages_level(replica->storages) >= LEVEL_OF_RESTORE) {
+        reply_error(reply, incomplete);
+        return false;
+    }
 
     enum condition_result result = CONDITION_TRUE;
     struct exec_condition condition;

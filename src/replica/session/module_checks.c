@@ -45,9 +45,9 @@ struct verdict check_module_request(struct replica *replica, struct session *ses
 
 struct verdict prefer_unknown_command(struct replica *replica, struct session *session,
                                       const struct command *command, struct verdict refusal) {
-    /* A full sync may still turn the module on. */
-    bool is_read_only = refusal.reason == REASON_SOURCE &&
-                        storages_source(replica->storages)->phase != SOURCE_LOADING;
+    /* A full sync or a restore may still turn the module on. */
+    bool is_read_only =
+        refusal.reason == REASON_SOURCE && storages_incomplete_error(replica->storages) == NULL;
     if (!is_read_only && refusal.reason != REASON_PERMISSION &&
         refusal.reason != REASON_OUT_OF_MEMORY && refusal.reason != REASON_NOT_ALLOWED)
         return refusal;

@@ -67,7 +67,7 @@ struct verdict check_unavailable_node(struct replica *replica, const struct comm
 }
 
 /* The apply would refuse the command too. This node may be behind a cut-over, so it catches up
- * before it refuses a write. */
+ * before it refuses a write. It may also be behind a restore that has been confirmed. */
 struct verdict check_followed_source(struct replica *replica, struct session *session,
                                      const struct command *command) {
     bool may_write = (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0;
@@ -76,7 +76,9 @@ struct verdict check_followed_source(struct replica *replica, struct session *se
         return verdict_wait(REASON_SOURCE);
     const char *text = storages_source_refusal(replica->storages, command);
     if (text == NULL) return verdict_run();
-    if (may_write && session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
+    bool catches_up = may_write || !source_is_followed(storages_source(replica->storages));
+    if (catches_up && session_is_outdated(replica, session))
+        return verdict_wait(REASON_STALE_STATE);
     return verdict_refuse(REASON_SOURCE, text);
 }
 

@@ -16,13 +16,13 @@ static inline struct verdict check_node_state(struct replica *replica,
     return check_unavailable_node(replica, command);
 }
 
-/* For a cluster that follows a Redis. */
+/* For a cluster that follows a Redis, or is being restored. */
 struct verdict check_followed_source(struct replica *replica, struct session *session,
                                      const struct command *command);
 
 static inline struct verdict check_source(struct replica *replica, struct session *session,
                                           const struct command *command) {
-    if (LIKELY(!source_is_followed(storages_source(replica->storages)))) return verdict_run();
+    if (LIKELY(storages_read_only_error(replica->storages) == NULL)) return verdict_run();
     return check_followed_source(replica, session, command);
 }
 

@@ -4,7 +4,6 @@
 
 enum {
     READ_SIZE = 256 << 10,
-    INPUT_MAX = 1 << 20, /* except for a single larger command */
     /* Enough to keep the disks busy, and little enough to apply between two heartbeats. */
     IN_FLIGHT_BYTES_MAX = 4 << 20,
     FILE_IN_FLIGHT_BYTES_MAX = 1 << 20, /* An RDB file is much denser than commands. */
@@ -35,7 +34,7 @@ bool source_link_may_read(const struct source_link *link, enum source_channel ch
     const struct source_connection *connection = &link->connections[channel];
     if (connection->number == 0 || connection->failure.size > 0) return false;
     if (channel == SOURCE_REPLICATION && link->session.lacks_room) return false;
-    return source_link_input(link, channel).size < INPUT_MAX ||
+    return source_link_input(link, channel).size < LINK_INPUT_MAX ||
            (channel == SOURCE_REPLICATION && link->session.is_starved);
 }
 
@@ -100,7 +99,7 @@ void source_link_keep_input(struct source_link *link, enum source_channel channe
                             struct bytes rest) {
     struct source_connection *connection = &link->connections[channel];
     connection->consumed = connection->input.size - rest.size;
-    if (rest.size > 0 || connection->input.capacity <= (size_t)4 * INPUT_MAX) return;
+    if (rest.size > 0 || connection->input.capacity <= (size_t)4 * LINK_INPUT_MAX) return;
     buffer_clear(&connection->input);
     connection->consumed = 0;
 }
@@ -142,8 +141,8 @@ void source_link_propose(struct source_link *link, struct source_entry entry) {
     };
     entry_header_write(chunk->data, &header);
     link->proposed_index = raft_last_index(replica->raft) + 1;
-    bool has_data =
-        entry.step == SOURCE_PIECE || (entry.step == SOURCE_RUN && entry.from != entry.to);
+    bool has_data = entry.step == SOURCE_PIECE || entry.step == SOURCE_RESTORE_PIECE ||
+                    (entry.step == SOURCE_RUN && entry.from != entry.to);
     if (has_data) note_in_flight(link, chunk->used);
     replica_propose_image(replica, chunk, chunk->data);
 }

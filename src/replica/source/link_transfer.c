@@ -9,11 +9,15 @@ enum {
     UNSENT_MAX = 64 << 10, /* a source that does not read gets no more acknowledgements */
 };
 
+size_t source_link_piece_size(const struct source_link *link) {
+    size_t half = source_link_file_window(link) / 2;
+    return half < ENTRY_SIZE_GOAL ? half : ENTRY_SIZE_GOAL;
+}
+
 static void transfer_file(struct source_link *link) {
     struct link_session *session = &link->session;
     struct bytes input = source_link_input(link, SOURCE_REPLICATION);
-    size_t half = source_link_file_window(link) / 2;
-    size_t piece_size = half < ENTRY_SIZE_GOAL ? half : ENTRY_SIZE_GOAL;
+    size_t piece_size = source_link_piece_size(link);
     bool is_last = false;
     while (!is_last && source_link_has_room(link, input.size)) {
         struct source_entry entry = {.step = SOURCE_PIECE,

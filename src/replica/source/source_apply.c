@@ -11,6 +11,7 @@
 #include "src/replica/state/source_entry.h"
 #include "src/replica/state/source_planted.h"
 #include "storages/core/keyspace/allowance.h"
+#include "storages/snapshot/live_restore.h"
 #include "storages/snapshot/source.h"
 
 #define IN(phase) (1u << SOURCE_##phase)
@@ -30,7 +31,12 @@ static const unsigned phases_of_step[SOURCE_STEPS] = {
     [SOURCE_END] = CHANGING_ROLES,
 };
 
+static bool is_of_restore(const struct source_entry *entry) {
+    return entry->step >= SOURCE_RESTORE_BEGIN;
+}
+
 static bool fits_state(const struct replica *replica, const struct source_entry *entry) {
+    if (is_of_restore(entry)) return true; /* live_restore.h decides. */
     const struct source_state *source = storages_source(replica->storages);
     if (entry->generation != source->generation) return false;
     if ((phases_of_step[entry->step] & 1u << source->phase) == 0) return false;
@@ -161,20 +167,42 @@ static void apply_step(struct replica *replica, const struct entry_header *heade
     case SOURCE_END:
         source_end(storages, header->seed, entry->data);
         break;
+    case SOURCE_RESTORE_BEGIN:
+        live_restore_begin(storages,
+                           (struct restore_file){.id = header->index, .size_bytes = entry->to});
+        break;
+    case SOURCE_RESTORE_CLEAR:
+        live_restore_clear(storages, entry->generation);
+        replica->statistics.commands_changing++;
+        break;
+    case SOURCE_RESTORE_PIECE:
+        live_restore_load(storages, entry->generation, entry->from, entry->data);
+        break;
+    case SOURCE_RESTORE_ABORT:
+        live_restore_abort(storages, entry->generation, (enum restore_result)entry->detail,
+                           entry->data);
+        break;
+    case SOURCE_RESTORE_CANCEL:
+        live_restore_cancel(storages, entry->detail != 0);
+        break;
     case SOURCE_STEPS:
         break;
     }
 }
 
-/* For crash handling, the whole entry is one command, at record 0. Following cannot continue
- * without it, so a decision to skip it stops the following. */
+/* For crash handling, the whole entry is one command, at record 0. Neither following nor a restore
+ * can continue without it, so a decision to skip it ends them. */
 static void apply_unless_skipped(struct replica *replica, const struct entry_header *header,
                                  const struct source_entry *entry) {
     struct apply_position position = {header->index, header->hash, 0};
     if (UNLIKELY(skips_find(&replica->halt.skips, position) != NULL)) {
         replica->statistics.commands_skipped++;
-        source_stop(replica->storages, SOURCE_STOP_BROKEN,
-                    BYTES("data from the source crashed the server: see the server log"));
+        if (is_of_restore(entry))
+            live_restore_abort(replica->storages, entry->generation, RESTORE_FAILED,
+                               BYTES("the file crashed the server: see the server log"));
+        else
+            source_stop(replica->storages, SOURCE_STOP_BROKEN,
+                        BYTES("data from the source crashed the server: see the server log"));
         return;
     }
     struct apply_marker *marker = replica->halt.marker;
@@ -191,19 +219,37 @@ void source_apply_entry(struct replica *replica, const struct entry_header *head
                         struct bytes body) {
     struct storages *storages = replica->storages;
     struct source_entry entry;
-    if (storages_level(storages) < LEVEL_OF_REPLICATION || !source_entry_read(body, &entry)) {
+    if (!source_entry_read(body, &entry) ||
+        storages_level(storages) <
+            (is_of_restore(&entry) ? LEVEL_OF_RESTORE : LEVEL_OF_REPLICATION)) {
         fail_malformed(replica, header);
         return;
     }
     if (!fits_state(replica, &entry)) return;
     apply_unless_skipped(replica, header, &entry);
     storages_mix_digest(storages, hash_chain(header->body_hash, storages_source(storages)->phase));
+    if (is_of_restore(&entry))
+        storages_mix_digest(storages, storages_restore_state(storages)->result);
     /* Idle followers would otherwise show the new state only after the next heartbeat. */
-    bool is_bulk = entry.step == SOURCE_RUN || entry.step == SOURCE_PIECE;
+    bool is_bulk = entry.step == SOURCE_RUN || entry.step == SOURCE_PIECE ||
+                   (entry.step == SOURCE_RESTORE_PIECE && replica_loads_source(replica));
     if (replica->leading && !is_bulk) replica->notify_nodes = UINT32_MAX;
 }
 
 void source_apply_new_term(struct replica *replica) {
     if (source_is_followed(storages_source(replica->storages)))
         source_note_unlinked(replica->storages, (struct bytes){0});
+    const struct restore_state *restore = storages_restore_state(replica->storages);
+    if (restore->result != RESTORE_RUNNING) return;
+    live_restore_abort(replica->storages, restore->id, RESTORE_INTERRUPTED,
+                       BYTES("the leader changed or restarted"));
+    if (INJECTED(replica->config.planted_source, SOURCE_PLANTED_RESUME_EMPTY))
+        live_restore_cancel(replica->storages, true);
+    storages_unit_end(replica->storages);
+}
+
+void source_apply_recovery(struct replica *replica) {
+    if (storages_source(replica->storages)->phase == SOURCE_LOADING)
+        source_abort_sync(replica->storages, BYTES("the cluster was recovered from one node"));
+    source_apply_new_term(replica);
 }

@@ -14,8 +14,6 @@ enum {
     /* A new connection may need a full sync, so a stream that is only delayed gets this long. */
     STUCK_US = 10 * 1000 * 1000,
     BLOCKED_US = 1000 * 1000, /* the most that one event-loop iteration counts as silence */
-    /* Memory or disk space may be short for a moment. The link waits this long before it stops. */
-    SHORTAGE_US = 2 * 1000 * 1000,
     /* The source normally confirms a takeover sooner. After that, the link asks it. */
     CONFIRMATION_US = 200 * 1000,
     /* REPLICAOF NO ONE waits this long for the source's offset, */
@@ -30,15 +28,20 @@ struct source_link *source_link_create(struct replica *replica) {
     return link;
 }
 
-static void reset(struct source_link *link) {
+void source_link_reset(struct source_link *link) {
     source_link_close(link, SOURCE_REPLICATION);
     source_link_close(link, SOURCE_PROBE);
     link->session = (struct link_session){0};
+    link->restore = (struct link_restore){0};
+    /* The entries of an earlier session are applied, lost, or of another generation. */
+    link->proposed_index = 0;
+    link->in_flight_count = 0;
+    link->in_flight_bytes = 0;
 }
 
 void source_link_destroy(struct source_link *link) {
     if (link == NULL) return;
-    reset(link);
+    source_link_reset(link);
     memory_release(link);
 }
 
@@ -50,6 +53,10 @@ static bool leads_with_current_state(const struct source_link *link) {
            !replica_is_halted(replica) &&
            (replica->applied_term == replica->leading_term ||
             INJECTED(link->replica->config.planted_source, SOURCE_PLANTED_RUN_TWICE));
+}
+
+bool source_link_may_propose(const struct source_link *link) {
+    return leads_with_current_state(link) && !replica_is_handing_over(link->replica);
 }
 
 static void note_phase(struct source_link *link) {
@@ -74,18 +81,14 @@ static bool follow_state(struct source_link *link) {
     bool leads = leads_with_current_state(link);
     if (leads && !source_is_followed(source)) link->idle_term = replica->leading_term;
     if (LIKELY(!leads || !source_is_followed(source) || source->phase == SOURCE_STOPPED)) {
-        if (session->term != 0) reset(link);
+        if (session->term != 0) source_link_reset(link);
         return false;
     }
     if (session->term != replica->leading_term || session->generation != source->generation) {
-        reset(link);
+        source_link_reset(link);
         session->term = replica->leading_term;
         session->generation = source->generation;
         session->may_be_promoted = link->idle_term != replica->leading_term;
-        /* The entries of an earlier session are applied, lost, or of another generation. */
-        link->proposed_index = 0;
-        link->in_flight_count = 0;
-        link->in_flight_bytes = 0;
     }
     if (session->phase != source->phase) note_phase(link);
     return true;
@@ -166,11 +169,11 @@ static void watch_connection(struct source_link *link) {
     buffer_clear(&text);
 }
 
-/* Whether the condition has held for SHORTAGE_US. */
-static bool has_lasted(const struct source_link *link, bool holds, uint64_t *since_us) {
+bool source_link_has_lasted(const struct source_link *link, bool holds, uint64_t *since_us,
+                            uint64_t span_us) {
     if (!holds) *since_us = 0;
     if (holds && *since_us == 0) *since_us = link_now_us(link);
-    return holds && link_now_us(link) - *since_us >= SHORTAGE_US;
+    return holds && link_now_us(link) - *since_us >= span_us;
 }
 
 /* What a large string, command or transaction that is arriving has yet to allocate. A command is
@@ -185,7 +188,7 @@ static uint64_t pending_bytes(const struct source_link *link) {
 }
 
 /* The growth counts neither an RDB file nor the link's buffers, so those need a measurement. */
-static bool lacks_room(struct source_link *link) {
+bool source_link_lacks_room(struct source_link *link) {
     struct replica *replica = link->replica;
     if (link->session.step < LINK_FILE || link->session.start_index > replica->applied_index)
         return false;
@@ -200,17 +203,18 @@ static void watch_resources(struct source_link *link) {
     struct link_session *session = &link->session;
     bool is_loading = session->step == LINK_FILE;
     bool exceeds_maxmemory = link->settings->is_out_of_memory;
-    session->lacks_room = lacks_room(link);
+    session->lacks_room = source_link_lacks_room(link);
     bool lacks_memory = session->step >= LINK_FILE && (exceeds_maxmemory || session->lacks_room) &&
                         session->start_index <= replica->applied_index &&
                         !storages_free_some(replica->storages, 0);
-    if (has_lasted(link, lacks_memory, &session->out_of_memory_us))
+    if (source_link_has_lasted(link, lacks_memory, &session->out_of_memory_us, SHORTAGE_US))
         source_link_stop(
             link, SOURCE_STOP_RESUMABLE,
             exceeds_maxmemory
                 ? BYTES("the leader uses more than maxmemory: raise it, then repeat REPLICAOF")
                 : BYTES("a node has no memory left: give it more, then repeat REPLICAOF"));
-    else if (has_lasted(link, source_link_load_lacks_space(link), &session->disk_full_us))
+    else if (source_link_has_lasted(link, source_link_load_lacks_space(link),
+                                    &session->disk_full_us, SHORTAGE_US))
         source_link_stop(link, SOURCE_STOP_RESUMABLE,
                          BYTES("a node's disk has no space for the source's RDB file"));
     else if (is_loading && replica->snapshots.is_wanted && !session->snapshot_was_wanted)
@@ -357,13 +361,24 @@ static void discount_blocked_time(struct source_link *link, uint64_t now_us) {
     link->session.probe.asked_us += blocked_us;
 }
 
+bool source_link_is_in_use(const struct source_link *link) {
+    return source_is_followed(link_source(link)) || link->restore.id != 0;
+}
+
 void source_link_tend(struct source_link *link, const struct source_settings *settings,
                       struct replica_moment moment) {
     discount_blocked_time(link, moment.now_us);
     link->has_work = false;
     link->tended_index = link->replica->applied_index;
     link->tended_us = moment.now_us;
-    if (source_is_followed(link_source(link))) replica_begin_event(link->replica, moment);
+    if (source_link_is_in_use(link)) replica_begin_event(link->replica, moment);
+    if (UNLIKELY(link_restore_is_running(link))) {
+        link->settings = settings;
+        link_restore_tend(link);
+        link->settings = NULL;
+        return;
+    }
+    if (link->restore.id != 0) source_link_reset(link);
     if (LIKELY(!follow_state(link))) return;
     /* A new entry would delay the transfer of leadership. */
     if (replica_is_handing_over(link->replica)) return;
@@ -383,9 +398,9 @@ void source_link_tend(struct source_link *link, const struct source_settings *se
 
 uint64_t source_link_deadline_us(const struct source_link *link) {
     const struct replica *replica = link->replica;
-    if (LIKELY(!source_is_followed(link_source(link)) && link->session.term == 0))
-        return UINT64_MAX;
+    if (LIKELY(!source_link_is_in_use(link) && link->session.term == 0)) return UINT64_MAX;
     if (link->has_work || (replica->leading && link->tended_index != replica->applied_index))
         return 0;
-    return link->session.term == 0 ? UINT64_MAX : link->tended_us + TEND_US;
+    bool is_active = link->session.term != 0 || link->restore.id != 0;
+    return is_active ? link->tended_us + TEND_US : UINT64_MAX;
 }

@@ -4,6 +4,8 @@
  * leads a cluster that follows. It uses two connections to the address in the source state: one
  * for replication, and a probe that reads the source's offset from INFO.
  *
+ * The link also carries the file of RAFT RESTORE (restore_command.h), without any connection.
+ *
  * The driver calls source_link_tend() in each event-loop iteration, and then makes its sockets
  * match the connections' numbers. See docs/internals/psync.md. */
 #pragma once
@@ -43,6 +45,8 @@ struct source_link; /* Opaque. */
 struct source_link *source_link_create(struct replica *replica);
 void source_link_destroy(struct source_link *link); /* NULL is allowed. */
 
+/* If not, source_link_tend() reads neither the settings nor the moment. */
+bool source_link_is_in_use(const struct source_link *link);
 void source_link_tend(struct source_link *link, const struct source_settings *settings,
                       struct replica_moment moment);
 /* When source_link_tend() is due at the latest. */

@@ -10,7 +10,12 @@
 #include "src/replica/state/source_planted.h"
 #include "storages/snapshot/source.h"
 
-enum { IN_FLIGHT_MAX = 64 }; /* entries with data */
+enum {
+    IN_FLIGHT_MAX = 64,       /* entries with data */
+    LINK_INPUT_MAX = 1 << 20, /* bytes, except for a single larger command */
+    /* Memory or disk space may be short for a moment. The link waits this long before it stops. */
+    SHORTAGE_US = 2 * 1000 * 1000,
+};
 
 /* The state of the replication connection. */
 enum link_step {
@@ -71,6 +76,16 @@ struct link_session {
         reported_outcomes; /* of the probe, when its offset was last compared with the state's */
 };
 
+/* The restore that this node has begun as leader. The session then has no term, and only the fields
+ * of a file's transfer; its `start_index` is UINT64_MAX until the old data is being deleted. */
+struct link_restore {
+    uint64_t id; /* 0: there is none */
+    uint64_t term, client;
+    uint64_t size_bytes, received_bytes;
+    uint64_t busy_us; /* when the client last waited for a reply */
+    bool is_ending;   /* ABORT has been proposed */
+};
+
 struct source_link {
     struct replica *replica;
     const struct source_settings *settings; /* during source_link_tend() */
@@ -78,6 +93,7 @@ struct source_link {
     uint64_t connection_count;
     struct link_session session;
     struct source_stream stream;
+    struct link_restore restore;
 
     uint64_t proposed_index; /* of the latest entry */
     struct {
@@ -104,6 +120,22 @@ static inline uint64_t link_now_us(const struct source_link *link) {
 static inline bool link_is_settled(const struct source_link *link) {
     return link->proposed_index <= link->replica->applied_index;
 }
+
+static inline bool link_leads_in(const struct source_link *link, uint64_t term) {
+    return link->replica->leading && link->replica->leading_term == term;
+}
+
+/* --- source_link.c ---------------------------------------------------------------------------- */
+
+/* Closes the connections, and forgets the session, the restore and the entries in flight. */
+void source_link_reset(struct source_link *link);
+/* Whether this node leads, has applied all earlier terms, and is not transferring leadership. */
+bool source_link_may_propose(const struct source_link *link);
+/* Whether the smallest member lacks the memory for what is arriving. */
+bool source_link_lacks_room(struct source_link *link);
+/* Whether the condition has held for `span_us`. */
+bool source_link_has_lasted(const struct source_link *link, bool holds, uint64_t *since_us,
+                            uint64_t span_us);
 
 /* --- link_io.c: connections and proposals ----------------------------------------------------- */
 
@@ -149,8 +181,20 @@ bool source_link_is_own_id(const struct source_link *link, struct bytes id);
 
 /* --- link_transfer.c -------------------------------------------------------------------------- */
 
+/* The most bytes of an RDB file for one entry. */
+size_t source_link_piece_size(const struct source_link *link);
 /* Proposes what has arrived of the file or the stream, as far as there is room. */
 void source_link_transfer(struct source_link *link);
 void source_link_begin_stream(struct source_link *link);
 uint64_t source_link_received_offset(const struct source_link *link); /* of the stream */
 void source_link_acknowledge(struct source_link *link);
+
+/* --- link_restore.c --------------------------------------------------------------------------- */
+
+/* Whether link->restore is about to begin, or has not ended in the applied state. */
+bool link_restore_is_running(const struct source_link *link);
+/* Proposes BEGIN for the session with the ID `client`. */
+void link_restore_begin(struct source_link *link, uint64_t client, uint64_t size_bytes);
+/* These two require link_restore_is_running(). */
+void link_restore_receive(struct source_link *link, struct bytes piece);
+void link_restore_tend(struct source_link *link);

@@ -29,7 +29,7 @@
 #include "storages/core/acl/acl_check.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/scripts/script_watch.h"
-#include "storages/core/structures/source_state.h"
+#include "storages/core/structures/restore_state.h"
 
 struct command_registry;
 struct replica_process;

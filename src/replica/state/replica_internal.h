@@ -567,9 +567,9 @@ static inline void replica_advance_applied(struct replica *replica,
         (struct raft_position){.index = header->index, .term = header->term, .hash = header->hash});
 }
 
-/* The reader of a full sync is in no snapshot and no digest, so neither may begin. */
+/* The reader of a full sync or a restore is in no snapshot and no digest, so neither may begin. */
 static inline bool replica_loads_source(const struct replica *replica) {
-    return storages_source(replica->storages)->phase == SOURCE_LOADING;
+    return storages_loads_file(replica->storages);
 }
 
 /* replica_config.apply_clock_us, or 0 without one. */

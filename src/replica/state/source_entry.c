@@ -1,6 +1,7 @@
 /* source_entry.c: see source_entry.h. */
 #include "src/replica/state/source_entry.h"
 
+#include "storages/core/structures/restore_state.h"
 #include "storages/snapshot/source.h"
 
 void source_entry_write_head(char head[static SOURCE_ENTRY_HEAD_SIZE],
@@ -27,6 +28,8 @@ bool source_entry_read(struct bytes body, struct source_entry *entry) {
         .data = bytes_slice(body, SOURCE_ENTRY_HEAD_SIZE, SIZE_MAX),
     };
     if (step == SOURCE_BEGIN || step == SOURCE_LINK) return source_id_is_valid(entry->data);
+    if (step == SOURCE_RESTORE_ABORT)
+        return entry->detail == RESTORE_INTERRUPTED || entry->detail == RESTORE_FAILED;
     return step != SOURCE_STOP || entry->detail < SOURCE_STOP_KINDS;
 }
 

@@ -30,6 +30,12 @@ enum source_step {
     SOURCE_STOP,      /* detail: enum source_stop; data: the reason */
     SOURCE_TAKE_OVER, /* from: the offset at which the source hands over */
     SOURCE_END,       /* data: why a hand-over has failed, or empty */
+    /* RAFT RESTORE, from LEVEL_OF_RESTORE on. `generation` is the ID of the restore. */
+    SOURCE_RESTORE_BEGIN,  /* to: the file's size. The entry's index becomes the ID */
+    SOURCE_RESTORE_CLEAR,  /* deletes the old data */
+    SOURCE_RESTORE_PIECE,  /* from: position in the file; data: the file's next bytes */
+    SOURCE_RESTORE_ABORT,  /* detail: RESTORE_INTERRUPTED or RESTORE_FAILED; data: the reason */
+    SOURCE_RESTORE_CANCEL, /* of any restore. detail: 1 for FORCE */
     SOURCE_STEPS,
 };
 

@@ -1,5 +1,6 @@
-/* source_planted.h: injected bugs, by which tests/unit/replica/test_source_simulation.c proves that
- * it finds them. Bits of replica_config.planted_source, which is 0 in every build that serves. */
+/* source_planted.h: injected bugs, by which the simulations of following and of restores in
+ * tests/unit/replica prove that they find them. Bits of replica_config.planted_source, which is 0
+ * in every build that serves. */
 #pragma once
 
 enum source_planted {
@@ -10,4 +11,7 @@ enum source_planted {
     SOURCE_PLANTED_OWN_EXPIRY = 1 << 3, /* keys expire by log time */
     SOURCE_PLANTED_SNAPSHOT = 1 << 4,   /* a snapshot may begin during a full sync */
     SOURCE_PLANTED_END_EARLY = 1 << 5,  /* a takeover ends without the source's confirmation */
+    /* A new leader allows writes again, although a restore has deleted the old data. */
+    SOURCE_PLANTED_RESUME_EMPTY = 1 << 6,
+    SOURCE_PLANTED_REPLY_EARLY = 1 << 7, /* the last piece of a restore is confirmed on arrival */
 };

@@ -146,6 +146,8 @@ struct readiness_report readiness_evaluate(struct server *server) {
         report.checks[i] = (struct readiness_check){checks[i].name, checks[i].passes(server)};
         report.participates &= report.checks[i].passed;
     }
-    report.is_ready = report.participates && !report.is_witness;
+    report.awaits_restore =
+        storages_restore_state(replica_storages(server->replica))->phase >= RESTORE_INCOMPLETE;
+    report.is_ready = report.participates && !report.is_witness && !report.awaits_restore;
     return report;
 }

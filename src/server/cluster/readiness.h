@@ -17,7 +17,9 @@ struct readiness_check {
 struct readiness_report {
     bool participates; /* every check has passed */
     bool is_witness;
-    bool is_ready; /* for clients: it participates, and is no witness */
+    /* A restore has deleted the data. The node still participates: a restart would not help. */
+    bool awaits_restore;
+    bool is_ready; /* for clients: it participates, and neither of these two is set */
     struct readiness_check checks[READINESS_CHECK_COUNT];
 };
 

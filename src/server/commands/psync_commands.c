@@ -5,7 +5,7 @@
 #include "src/server/commands/commands.h"
 #include "src/server/psync/link.h"
 #include "storages/core/acl/users.h"
-#include "storages/core/structures/source_state.h"
+#include "storages/core/structures/restore_state.h"
 
 enum { ID_SYNC = 778, ID_PSYNC, ID_REPLCONF };
 
@@ -52,11 +52,11 @@ static const char *why_refused(const struct command_call *call,
     if (request->is_failover)
         return source_is_followed(source) ? NULL : "ERR PSYNC FAILOVER can't be sent to a master.";
     if (link_of(call_client(call))->replconf.is_rdb_only)
-        return source->phase == SOURCE_LOADING ? REPLY_LOADING_SOURCE : NULL;
+        return storages_incomplete_error(call->storages);
     if (source_is_followed(source) && source->phase != SOURCE_TAKING_OVER)
         return "NOMASTERLINK Can't SYNC while this cluster follows another server: replicate from "
                "that server";
-    return NULL;
+    return storages_incomplete_error(call->storages);
 }
 
 static void attach(struct command_call *call, struct link_request request) {

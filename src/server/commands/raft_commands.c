@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "src/replica/source/restore_command.h"
 #include "src/server/client/appearance.h"
 #include "src/server/cluster/cluster.h"
 #include "src/server/cluster/membership.h"
@@ -21,6 +22,7 @@
 #include "src/server/monitor/outage.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/psync/handover.h"
+#include "src/server/replication/source.h"
 #include "storages/core/cluster/slot_rules.h"
 
 /* What a command waits for at most, where its client does not say. */
@@ -668,8 +670,8 @@ static bool poll_verify(struct task *task, struct command_call *call) {
 static void run_verify(struct command_call *call) {
     uint64_t timeout_us;
     if (!read_verify_timeout(call, &timeout_us)) return;
-    if (storages_source(call->storages)->phase == SOURCE_LOADING) {
-        reply_error(call->reply, REPLY_LOADING_SOURCE);
+    if (storages_loads_file(call->storages)) {
+        reply_error(call->reply, storages_incomplete_error(call->storages));
         return;
     }
     struct verify_task *verify = memory_allocate(sizeof(*verify));
@@ -798,6 +800,10 @@ static void run_failover(struct command_call *call) {
 /* --- HELP and the rows ---------------------------------------------------------------------------
  */
 
+static void run_restore(struct command_call *call) {
+    source_run_restore(call_server(call), call);
+}
+
 static void run_help(struct command_call *call) {
     static const char *const lines[] = {
         "ADD <host:port> [REPLACE <id>] [TIMEOUT <milliseconds>]",
@@ -825,6 +831,8 @@ static void run_help(struct command_call *call) {
         "    Make a learner a voter.",
         "REMOVE <id>",
         "    End the membership of the node with this id.",
+        "RESTORE BEGIN <size> | DATA <id> <offset> <bytes> | CANCEL [FORCE]",
+        "    Replace all data with that of an RDB file. Use the command hamok restore FILE.",
         "RETRY <index>",
         "    Have the nodes that are halted at <index> try the command that crashed them again.",
         "SET [NX] <setting> <value> [<setting> <value> ...]",
@@ -902,6 +910,7 @@ static const struct command raft_commands[] = {
      .complexity = "O(N) where N is the size of all data",
      .summary = "Compare the state of all nodes at one index",
      .arguments = "i:timeout?"},
+    {.run = run_restore, RESTORE_COMMAND_ROW},
     {.id = 677,
      .name = "raft|help",
      .scope = SCOPE_NODE,

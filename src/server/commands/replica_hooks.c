@@ -2,6 +2,7 @@
  * The main one, commands_admit(), decides whether a client's command may run. */
 #include "src/server/commands/commands.h"
 
+#include "src/replica/source/restore_command.h"
 #include "src/server/acl/logins.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/registry.h"
@@ -121,6 +122,16 @@ static struct verdict admit_raft_set(const struct server *server, const struct c
     return verdict_run();
 }
 
+/* With both commands renamed, no client could delete all data at once before. */
+static struct verdict admit_restore(const struct server *server, const struct client *client) {
+    if (client->door != DOOR_ADMIN && registry_is_renamed(server->registry, "flushall") &&
+        registry_is_renamed(server->registry, "replicaof") &&
+        !registry_is_renamed(server->registry, "raft"))
+        return not_allowed("ERR RAFT RESTORE is disabled because FLUSHALL and REPLICAOF are "
+                           "renamed: use the admin-socket of the leader");
+    return verdict_run();
+}
+
 /* The replica has more specific errors for writes, and for a cluster that is loading. */
 static bool reads_stale_source(const struct server *server, const struct command *command) {
     bool reads = command->place == COMMAND_READ
@@ -191,6 +202,8 @@ struct verdict commands_admit(struct session *session, const struct command *com
         return verdict_refuse(REASON_SOURCE, commands_master_down);
     if (UNLIKELY(command->id == COMMAND_ID_RAFT_SET) && client != NULL)
         return admit_raft_set(server, client);
+    if (UNLIKELY(command->id == COMMAND_ID_RAFT_RESTORE) && client != NULL)
+        return admit_restore(server, client);
     return verdict_run();
 }
 

@@ -22,6 +22,12 @@ static bool refuse_if_partial(struct command_call *call) {
     return is_partial;
 }
 
+static bool refuse_if_incomplete(struct command_call *call) {
+    const char *error = storages_incomplete_error(call->storages);
+    if (error != NULL) reply_error(call->reply, error);
+    return error != NULL;
+}
+
 static bool refuse_if_saving(struct command_call *call) {
     bool is_saving = saver_is_saving(call_server(call)->saver);
     if (is_saving) reply_error(call->reply, "ERR Background save already in progress");
@@ -54,7 +60,9 @@ static void run_bgsave(struct command_call *call) {
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
         return;
     }
-    if ((!is_for_shard && refuse_if_partial(call)) || refuse_if_saving(call)) return;
+    if ((!is_for_shard && refuse_if_partial(call)) || refuse_if_incomplete(call) ||
+        refuse_if_saving(call))
+        return;
     saver_save(call_server(call)->saver, true);
     reply_simple(call->reply,
                  call->in_group ? "Background saving scheduled" : "Background saving started");
@@ -81,7 +89,7 @@ static bool poll_save(struct task *task, struct command_call *call) {
 
 static void run_save(struct command_call *call) {
     struct saver *saver = call_server(call)->saver;
-    if (refuse_if_partial(call) || refuse_if_saving(call)) return;
+    if (refuse_if_partial(call) || refuse_if_incomplete(call) || refuse_if_saving(call)) return;
     saver_save(saver, false);
     struct save_task *save = memory_allocate(sizeof(*save));
     *save = (struct save_task){.task = {.poll = poll_save, .release = task_free},

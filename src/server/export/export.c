@@ -119,8 +119,9 @@ static bool check_complete(struct exporter *exporter) {
     if (exporter->replay.sync_index == 0) return true;
     exporter->problem.size = 0;
     buffer_append_format(&exporter->problem,
-                         "the data is incomplete at that moment, because a full sync from a Redis "
+                         "the data is incomplete at that moment, because %s "
                          "was in progress: use --before %" PRIu64 " for the data that it replaced",
+                         export_replacement_name(replay_storages(exporter->replay.replay)),
                          exporter->replay.sync_index);
     return false;
 }

@@ -15,7 +15,7 @@
 #include "src/server/os/open_file.h"
 #include "src/server/os/version.h"
 #include "storages/core/cluster/cut_state.h"
-#include "storages/core/structures/source_state.h"
+#include "storages/core/structures/restore_state.h"
 #include "storages/snapshot/rdb_write.h"
 
 enum { PIECE_SIZE = 1 << 20 };
@@ -109,10 +109,10 @@ bool export_file_replace(const struct export_file *file, export_producer *produc
 bool export_file_write(const struct export_file *file, const struct storages *storages,
                        uint64_t index, struct buffer *error) {
     struct exported_state state = {storages, index};
-    if (storages_source(storages)->phase == SOURCE_LOADING)
+    if (storages_incomplete_error(storages) != NULL)
         return refuse(file->is_standard_output ? "standard output" : file->path,
-                      "at this point the cluster is in the middle of a full sync from its source, "
-                      "and has only a part of the data",
+                      "at this point a restore or a full sync has deleted the data, and has not "
+                      "finished: find it with --list, and export the data before it",
                       error);
     if (file->is_standard_output)
         return write_rdb(STDOUT_FILENO, &state, error) ||

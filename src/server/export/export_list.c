@@ -91,9 +91,12 @@ static void print_command(struct lister *lister, enum listed listed,
 }
 
 static void on_sync(struct export_replay *replay, uint64_t keys) {
-    if (keys == 0) return;
+    const struct storages *storages = replay_storages(replay->replay);
+    /* A restore is listed even without keys, because it may have undone the flush before it. */
+    if (keys == 0 && storages_restore_state(storages)->phase == RESTORE_NONE) return;
     struct buffer text = {0};
-    buffer_append_format(&text, "a full sync from a Redis removed %" PRIu64 " keys", keys);
+    buffer_append_format(&text, "%s removed %" PRIu64 " keys", export_replacement_name(storages),
+                         keys);
     print_line((struct lister *)(void *)replay, 0, &text);
 }
 

@@ -16,7 +16,7 @@
 #include "src/server/os/file_access.h"
 #include "src/server/os/memory_usage.h"
 #include "storages/core/keyspace/allowance.h"
-#include "storages/core/structures/source_state.h"
+#include "storages/core/structures/restore_state.h"
 
 enum { PIECE_SIZE = 1 << 20 };
 
@@ -157,8 +157,8 @@ bool export_replay_prepare(struct export_replay *replay) {
 
 /* --- the second pass -------------------------------------------------------------------------- */
 
-static bool loads_source(const struct export_replay *replay) {
-    return storages_source(replay_storages(replay->replay))->phase == SOURCE_LOADING;
+static bool lacks_data(const struct export_replay *replay) {
+    return storages_incomplete_error(replay_storages(replay->replay)) != NULL;
 }
 
 static void free_garbage(void *driver, uint64_t bytes) {
@@ -203,18 +203,18 @@ static bool apply_image(struct export_replay *replay, const char *image) {
     if (replay->first_script_index == 0 && batch_has_script(image, replay->config->registry))
         replay->first_script_index = entry_index(image);
     crash_note_applied(entry_index(image) - 1);
-    bool may_begin_sync = entry_is_of_kind(image, REPLICA_ENTRY_SOURCE) && !loads_source(replay);
+    bool may_begin_sync = entry_is_of_kind(image, REPLICA_ENTRY_SOURCE) && !lacks_data(replay);
     uint64_t keys = may_begin_sync ? export_count_keys(replay_storages(replay->replay)) : 0;
     if (replay->options->recovers && entry_index(image) > replay->report.commit_index)
         replay_keep_slots(replay->replay);
     replay->image = image;
     const char *problem = replay_apply(replay->replay, image);
     replay->image = NULL;
-    if (may_begin_sync && loads_source(replay)) {
+    if (may_begin_sync && lacks_data(replay)) {
         replay->sync_index = entry_index(image);
         if (replay->on_sync != NULL) replay->on_sync(replay, keys);
     }
-    if (!loads_source(replay)) replay->sync_index = 0;
+    if (!lacks_data(replay)) replay->sync_index = 0;
     if (replay->on_shard_entry != NULL && entry_is_of_kind(image, REPLICA_ENTRY_SHARD))
         replay->on_shard_entry(replay);
     return problem == NULL || fail(replay, "%s", problem);
@@ -311,4 +311,8 @@ uint64_t export_count_keys(const struct storages *storages) {
     for (unsigned db = 0; db < storages_database_count(storages); db++)
         keys += storages_db_size(storages, (uint8_t)db);
     return keys;
+}
+
+const char *export_replacement_name(const struct storages *storages) {
+    return source_is_followed(storages_source(storages)) ? "a full sync from a Redis" : "a restore";
 }

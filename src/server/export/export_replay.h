@@ -15,7 +15,7 @@ struct export_replay {
     const struct export_options *options;
     const struct replica_config *config;
     const struct history_file *base; /* NULL: the node has no snapshot */
-    /* A full sync from a Redis has begun, and has removed these keys. May be NULL. */
+    /* A full sync or a restore has removed these keys. May be NULL. */
     void (*on_sync)(struct export_replay *replay, uint64_t keys);
     /* An entry between shards has been applied. May be NULL. */
     void (*on_shard_entry)(struct export_replay *replay);
@@ -25,7 +25,7 @@ struct export_replay {
     struct replay *replay; /* the state, after export_replay_prepare() */
     const char *image;     /* the entry that is being applied, or NULL */
     bool reached_limit;
-    uint64_t sync_index;         /* where a full sync began that has not ended; 0: none */
+    uint64_t sync_index;         /* where one of those removed the data that is missing; 0: none */
     uint64_t first_script_index; /* of the applied entries; 0: none */
     bool has_unrecorded_entry;   /* its result depends on an architecture that is not known */
     struct export_log log;
@@ -54,3 +54,5 @@ void export_replay_print_warnings(const struct export_replay *replay);
 void export_replay_clear(struct export_replay *replay);
 
 uint64_t export_count_keys(const struct storages *storages);
+/* For incomplete data: "a restore" or "a full sync from a Redis". */
+const char *export_replacement_name(const struct storages *storages);

@@ -18,7 +18,7 @@
 #include "src/server/os/version.h"
 #include "src/server/persistence/recovery_files.h"
 #include "storages/core/cluster/shard_state.h"
-#include "storages/core/structures/source_state.h"
+#include "storages/core/structures/restore_state.h"
 
 enum {
     PIECE_SIZE = 1 << 20,
@@ -102,8 +102,9 @@ static void describe(const struct recovery *recovery) {
              replay->report.problem, last.index);
     if (last.index < identity->joined_index)
         warn("this node had not caught up since it joined: prefer another one");
-    if (storages_source(storages)->phase == SOURCE_LOADING)
-        warn("the data is incomplete, because a full sync from a Redis was in progress");
+    if (storages_incomplete_error(storages) != NULL)
+        warn("the data is incomplete, because %s was in progress",
+             export_replacement_name(storages));
     export_replay_print_warnings(replay);
     warn_about_shards(storages);
 }

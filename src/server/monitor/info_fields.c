@@ -411,11 +411,27 @@ static const struct info_field memory_fields[] = {
 
 /* --- Persistence ----------------------------------------------------------------------------- */
 
+static const struct restore_state *restore_of(const struct info_facts *facts) {
+    return storages_restore_state(replica_storages(facts->server->replica));
+}
+static void print_restore_state(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "%s", restore_phase_name(restore_of(facts)->phase));
+}
+static void print_restore_result(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "%s", restore_result_name(restore_of(facts)->result));
+}
+static void print_restore_error(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "%s", restore_of(facts)->error);
+}
+DEFINE_NUMBER(restore_id, restore_of(facts)->id)
+DEFINE_NUMBER(restore_loaded_bytes, restore_of(facts)->loaded_bytes)
+DEFINE_NUMBER(restore_total_bytes, restore_of(facts)->total_bytes)
+
 static uint64_t is_loading(const struct info_facts *facts) {
     enum replica_state state = replica_state(facts->server->replica);
     return state == REPLICA_RECOVERING || state == REPLICA_FOUNDING ||
            replica_is_unloaded(facts->server->replica) ||
-           server_source(facts->server)->phase == SOURCE_LOADING;
+           storages_incomplete_error(replica_storages(facts->server->replica)) != NULL;
 }
 
 static void print_loading(const struct info_facts *facts, struct buffer *out) {
@@ -431,9 +447,11 @@ static void print_loading(const struct info_facts *facts, struct buffer *out) {
         done = snapshot.receive_phase >= REPLICA_RECEIVE_LOADING ? snapshot.verified : 0;
         total = snapshot.receive_total;
         began_us = server->loaded_us;
-    } else if (replica_state(server->replica) == REPLICA_RUNNING) { /* a full sync */
-        done = server_source(server)->loaded_bytes;
-        total = server_source(server)->total_bytes;
+    } else if (replica_state(server->replica) == REPLICA_RUNNING) { /* a full sync or a restore */
+        bool restores = restore_of(facts)->phase != RESTORE_NONE;
+        done = restores ? restore_loaded_bytes(facts) : server_source(server)->loaded_bytes;
+        total = restores ? restore_total_bytes(facts) : server_source(server)->total_bytes;
+        if (!storages_loads_file(replica_storages(server->replica))) done = 0;
         if (server->loaded_us != 0) began_us = server->loaded_us;
     }
     uint64_t took_us = facts->now_us - began_us, left = total > done ? total - done : 0;
@@ -601,6 +619,12 @@ static const struct info_field persistence_fields[] = {
     NUMBER("snapshot_bytes", snapshot_bytes),
     NUMBER("snapshot_log_bytes", snapshot_log_bytes),
     CHOICE(choose_volume_fields),
+    TEXT("restore_state", print_restore_state),
+    NUMBER("restore_id", restore_id),
+    NUMBER("restore_loaded_bytes", restore_loaded_bytes),
+    NUMBER("restore_total_bytes", restore_total_bytes),
+    TEXT("restore_result", print_restore_result),
+    TEXT("restore_error", print_restore_error),
     NUMBER("aof_enabled", aof_enabled),
     TEXT("aof_fsync_policy", print_fsync_policy),
     NUMBER("aof_rewrite_in_progress", rewrite_in_progress),

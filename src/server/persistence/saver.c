@@ -252,6 +252,18 @@ static bool holds_too_much(const struct saver *saver) {
            (double)CONFIG_NUMBER(&saver->server->config, RAFT_SNAPSHOT_MEMORY);
 }
 
+static bool lacks_data(const struct saver *saver) {
+    return storages_incomplete_error(replica_storages(saver->server->replica)) != NULL;
+}
+
+/* The previous dump may be the only copy of the data that a restore or full sync has deleted. */
+static void refuse_save(struct saver *saver) {
+    log_line(&saver->server->log, LOG_LEVEL_WARNING,
+             "Not saving, because a restore or a full sync has not finished");
+    replica_snapshot_withdraw(saver->server->replica);
+    end_save(saver, ERROR_REFUSED);
+}
+
 static bool is_idle(const struct saver *saver) {
     return saver->scribe == NULL && !backup_writer_is_busy(saver->dumper) &&
            !backup_files_need_snapshot(saver->backup_files);
@@ -320,7 +332,7 @@ enum error saver_rescue(struct saver *saver, uint64_t index, const char **path) 
     if (is_current || saver->scribe != NULL || backup_writer_is_busy(saver->dumper) ||
         storages_has_view(replica_storages(replica)))
         return ERROR_NONE;
-    if (!replica_state_may_be_saved(replica)) return ERROR_REFUSED;
+    if (!replica_state_may_be_saved(replica) || lacks_data(saver)) return ERROR_REFUSED;
     if (rescue->error == ERROR_NONE) begin_rescue(saver);
     enum error error = rescue->error;
     rescue->error = ERROR_NONE;
@@ -369,6 +381,7 @@ void saver_tend(struct saver *saver, enum error obstacle) {
     struct replica_snapshot_status status = replica_snapshot_status(replica);
     if (status.made > saver->made_told || status.failed > saver->failed_told)
         tell_end(saver, &status);
+    if (UNLIKELY(saver->is_saving) && !saver->is_for_save && lacks_data(saver)) refuse_save(saver);
     backup_files_tend(saver->backup_files);
     if (UNLIKELY(replica_cut_wants_report(replica))) tend_cut(saver, obstacle);
     if (is_idle(saver) && replica_snapshot_is_due(replica)) begin(saver, obstacle);
@@ -486,6 +499,7 @@ void saver_cron(struct saver *saver) {
     const struct server *server = saver->server;
     if (saver_is_busy(saver) || !replica_snapshot_may_begin(server->replica)) return;
     retry_failed_snapshot(saver);
+    if (lacks_data(saver)) return;
     if (saver->figures.save_failures > 0 &&
         !has_paused(saver->failed_us, saver->figures.save_failures - 1))
         return;

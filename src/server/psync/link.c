@@ -310,9 +310,16 @@ static void request_snapshot(struct psync_link *link) {
         replica_snapshot_ask(server->replica);
 }
 
+/* SYNC has checked this, but on an earlier state. */
+static bool refuse_incomplete(struct psync_link *link, bool is_incomplete) {
+    if (is_incomplete) link_fail(link, "a restore or a full sync has deleted the data");
+    return is_incomplete;
+}
+
 static void begin_sync(struct psync_link *link, uint64_t now_us) {
     struct storages *storages = storages_of(link);
     const struct effects_state *effects = storages_effects_state(storages);
+    if (refuse_incomplete(link, storages_incomplete_error(storages) != NULL)) return;
     if (!link->replconf.is_rdb_only) {
         if (!effects->is_on) {
             link_fail(link, "the replication stream has ended");
@@ -408,6 +415,7 @@ static void await_snapshot(struct psync_link *link) {
 /* Moves the cursor to the position of the file that the thread has opened. */
 static bool accept_file(struct psync_link *link) {
     const struct rdb_outline *outline = rdb_transfer_outline(link->transfer);
+    if (refuse_incomplete(link, outline->is_incomplete)) return false;
     if (refuse_unsupported(link, resync_unsupported_file(outline->version, supported_needs(link))))
         return false;
     if (refuse_libraries(link)) return false;

@@ -45,7 +45,8 @@ bool min_replicas_refuses_writes(const struct server *server) {
 
 static bool accepts_writes(const struct server *server) {
     return server->startup->has_served && replica_state(server->replica) == REPLICA_RUNNING &&
-           !source_is_followed(server_source(server)) && !min_replicas_refuses_writes(server);
+           storages_read_only_error(replica_storages(server->replica)) == NULL &&
+           !min_replicas_refuses_writes(server);
 }
 
 void min_replicas_update(struct server *server) {

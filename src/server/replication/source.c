@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
+#include "src/replica/source/restore_command.h"
 #include "src/server/acl/logins.h"
 #include "src/server/replication/source_socket.h"
 #include "src/server/state/process_memory.h"
@@ -14,6 +15,7 @@ struct source_driver {
     struct source_socket *sockets[SOURCE_CHANNELS];
     struct source_state logged; /* as of the last line in the server log */
     bool has_logged_stuck_failover;
+    struct restore_state logged_restore;
 };
 
 struct source_driver *source_driver_create(struct server *server) {
@@ -134,6 +136,28 @@ static void log_changes(struct server *server) {
     *logged = *source;
 }
 
+static void log_restore(struct server *server) {
+    const struct restore_state *restore = storages_restore_state(replica_storages(server->replica));
+    struct restore_state *logged = &server->source->logged_restore;
+    if (LIKELY(restore->id == logged->id && restore->phase == logged->phase &&
+               restore->result == logged->result) ||
+        restore->id == 0 || replica_state(server->replica) != REPLICA_RUNNING)
+        return;
+    *logged = *restore;
+    if (restore->result == RESTORE_RUNNING || restore->result == RESTORE_COMPLETED)
+        log_line(&server->log, LOG_LEVEL_NOTICE, "Restore %" PRIu64 " of %" PRIu64 " bytes: %s",
+                 restore->id, restore->total_bytes,
+                 restore->result == RESTORE_COMPLETED ? "completed"
+                 : restore->phase == RESTORE_LOADING  ? "loading the file in place of all data"
+                                                     : "waiting for the file, and refusing writes");
+    else
+        log_line(&server->log, LOG_LEVEL_WARNING, "Restore %" PRIu64 " has ended (%s): %s. %s",
+                 restore->id, restore_result_name(restore->result), restore->error,
+                 restore->phase == RESTORE_NONE
+                     ? "Writes are accepted again"
+                     : "The cluster has no data: run hamok restore FILE");
+}
+
 /* --- the link --------------------------------------------------------------------------------- */
 
 static bool is_out_of_memory(const struct server *server) {
@@ -161,11 +185,12 @@ void source_tend(struct server *server) {
     struct source_driver *driver = server->source;
     struct source_settings settings = {0};
     struct replica_moment moment = {0};
-    if (UNLIKELY(source_is_followed(server_source(server)))) {
+    if (UNLIKELY(source_link_is_in_use(driver->link))) {
         settings = settings_of(server);
         moment = server_moment(server);
     }
     log_changes(server);
+    log_restore(server);
     source_link_tend(driver->link, &settings, moment);
     for (enum source_channel channel = 0; channel < SOURCE_CHANNELS; channel++)
         source_socket_tend(driver->sockets[channel]);
@@ -180,6 +205,10 @@ const char *source_error(const struct server *server) {
     return "the source's FAILOVER is stuck, and neither side accepts writes: run FAILOVER ABORT on "
            "the source, or correct its masteruser, masterauth and tls-replication. Its log has the "
            "reason";
+}
+
+void source_run_restore(struct server *server, struct command_call *call) {
+    restore_command_run(server->source->link, call);
 }
 
 enum source_takeover source_take_over(struct server *server, struct bytes id, uint64_t next_offset,

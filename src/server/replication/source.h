@@ -1,5 +1,6 @@
 /* source.h: this node's part in following a Redis: it drives the link and its sockets, and writes
- * the changes of the source state to the server log. See docs/internals/psync.md. */
+ * the changes of the source state and of restores to the server log. See docs/internals/psync.md.
+ */
 #pragma once
 
 #include "src/replica/source/source_link.h"
@@ -20,6 +21,9 @@ static inline const struct source_state *server_source(const struct server *serv
 
 /* INFO's source_error: the replicated error, or a fault that only the leader sees. */
 const char *source_error(const struct server *server);
+
+/* RAFT RESTORE */
+void source_run_restore(struct server *server, struct command_call *call);
 
 /* source_link_take_over() and source_link_confirm_takeover(), for PSYNC and REPLCONF. */
 enum source_takeover source_take_over(struct server *server, struct bytes id, uint64_t next_offset,

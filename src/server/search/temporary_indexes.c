@@ -84,7 +84,7 @@ void temporary_indexes_tend(struct temporary_indexes *state, struct server *serv
     state->server = server;
     if (!replica_search_has_keys(replica) || !server->startup->has_served ||
         raft_leader(replica_raft(replica)) == 0 ||
-        source_is_followed(storages_source(replica_storages(replica)))) {
+        storages_read_only_error(replica_storages(replica)) != NULL) {
         state->primary_since_us = 0;
         return;
     }

@@ -260,10 +260,20 @@ static bool causes_writes(const struct implied_rights *implied, const struct acl
     return false;
 }
 
+static bool allows_required(const struct selector *selector, const struct rights *rights,
+                            const struct implied_rights *implied) {
+    for (size_t i = 0; i < COUNT_OF(implied->required) && implied->required[i] != NULL; i++)
+        if (!command_rules_have(&selector->commands,
+                                rights_find(rights, bytes_of_text(implied->required[i]))))
+            return false;
+    return true;
+}
+
 static bool allows_implied(const struct selector *selector, const struct rights *rights,
                            const struct acl_request *judged, uint16_t number) {
     const struct implied_rights *implied = rights->of[number].implied;
     if (LIKELY(implied == NULL)) return true;
+    if (implied->required[0] != NULL) return allows_required(selector, rights, implied);
     if (implied->writers[0] == NULL)
         return command_rules_allow_equivalents(&selector->commands, rights, number);
     bool may_write = false;

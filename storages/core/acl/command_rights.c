@@ -205,6 +205,7 @@ static void note_indirect_access(struct rights *rights) {
     } rows[] = {
         {"raft|feed", DATABASES_SELECTED, false},
         {"raft|evict", DATABASES_ALL, true},
+        {"raft|restore", DATABASES_ALL, true},
         {"cluster|countkeysinslot", DATABASES_ZERO, false},
         {"cluster|getkeysinslot", DATABASES_ZERO, false},
         {"cluster|migrateslots", DATABASES_ZERO, false},
@@ -232,6 +233,7 @@ static void note_implied_rights(struct rights *rights) {
         {"raft|leave", .equivalents = {"replicaof", "shutdown"}},
         {"raft|transfer", .equivalents = {"failover"}},
         {"raft|crash", .equivalents = {"debug"}},
+        {"raft|restore", .required = {"replicaof", "flushall"}},
         {"ft.create", .writers = {DELETERS, "ft.dropindex"}},
         {"raft|feed", .writers = {"xadd"}, .option = "create", .option_at = 2},
         {"cluster|claimslots", .writers = {DELETERS}, .option = "discard", .writes_any_key = true},

@@ -50,6 +50,7 @@ struct implied_rights {
     /* For a subcommand of RAFT: the commands of Redis with the same effect. It needs all of them,
      * unless a rule allows it or RAFT by name. */
     const char *equivalents[2];
+    const char *required[2]; /* it needs all of these, whatever rule allows it */
     /* For a command outside @write that causes writes or deletions: it needs one of these. */
     const char *writers[4];
     /* It causes them only with this option, at this position or, with 0, at any. NULL: only if its

@@ -109,5 +109,6 @@ enum storages_level {
     LEVEL_OF_SCRIPT_USES = 24,     /* the log records only the SHA of a script that reads */
     LEVEL_OF_FAILOVER_ENDS = 24,   /* a completed failover or cut-over allows flushes again */
     LEVEL_OF_JOIN_RECEIPTS = 24,   /* a joining node reports its admission to all that it asked */
+    LEVEL_OF_RESTORE = 24,         /* RAFT RESTORE; no reads after a broken full sync */
     LEVEL_NEWEST = LEVEL_OF_SCRIPT_USES,
 };

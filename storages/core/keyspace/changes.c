@@ -153,12 +153,12 @@ uint32_t changes_match_feeds(struct storages *storages, uint8_t db, struct bytes
     return mask;
 }
 
-/* The data of a cluster that follows a Redis must stay equal to that Redis's. So nothing is
- * appended then, and the gap in `n` shows it. */
+/* The data must stay equal to that of a followed Redis, or of the file that is being restored. So
+ * nothing is appended then, and the gap in `n` shows it. */
 static void add_change(struct storages *storages, uint32_t mask, struct feed_value key,
                        const char *event) {
     struct feeds *feeds = &storages->feeds;
-    if (LIKELY(!source_is_followed(&storages->source))) {
+    if (LIKELY(!storages_is_copy(storages))) {
         feeds_add_change(feeds, mask, key, event);
         return;
     }

@@ -287,6 +287,14 @@ const struct source_state *storages_source(const struct storages *storages) {
     return &storages->source;
 }
 
+const struct restore_state *storages_restore_state(const struct storages *storages) {
+    return &storages->restore;
+}
+
+bool storages_loads_file(const struct storages *storages) {
+    return storages->source.phase == SOURCE_LOADING || storages->restore.phase == RESTORE_LOADING;
+}
+
 bool command_is_from_source(const struct command_call *call) {
     return call->storages->runs_source;
 }

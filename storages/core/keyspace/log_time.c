@@ -100,8 +100,7 @@ uint64_t storages_expire(struct storages *storages, uint64_t max) {
     if (UNLIKELY(storages->is_waited_for)) waiters_time_out(storages->waiters, storages->now_ms);
     if (UNLIKELY(storages->pause.mode != PAUSE_NONE))
         cut_tend_pause(storages->cuts, &storages->pause, storages->now_ms);
-    if (UNLIKELY(storages->pause.mode != PAUSE_NONE || source_is_followed(&storages->source)))
-        max = 0;
+    if (UNLIKELY(storages->pause.mode != PAUSE_NONE || storages_is_copy(storages))) max = 0;
     for (; expired < max; expired++) {
         uint8_t db = 0;
         struct item *item = first_to_expire(storages, storages->spanned, false, &db);
@@ -167,7 +166,7 @@ int64_t storages_next_tick_ms(const struct storages *storages, int64_t expiry_ms
     const struct pause *pause = &storages->pause;
     if (UNLIKELY(pause->mode != PAUSE_NONE)) /* No key expires meanwhile. */
         return pause->until_ms < wait_ms ? pause->until_ms : wait_ms;
-    if (UNLIKELY(source_is_followed(&storages->source))) return wait_ms; /* Nor does one here. */
+    if (UNLIKELY(storages_is_copy(storages))) return wait_ms; /* Nor does one here. */
     int64_t effects_ms = storages_effects_deadline_ms(storages);
     if (effects_ms < wait_ms) wait_ms = effects_ms;
     return wait_ms < expiry_ms ? wait_ms : expiry_ms;

@@ -78,7 +78,7 @@ __attribute__((noinline)) void prefetch_element_group(const struct command_call 
 /* Elements that are freed after each command while there is garbage: a few dozen microseconds. */
 static const uint64_t free_elements_per_command = 256;
 
-/* While the cluster follows a source. True after an error reply. */
+/* While the cluster follows a source or is restored. True after an error reply. */
 static __attribute__((noinline, cold)) bool refuse_client(const struct command_call *call) {
     const struct storages *storages = call->storages;
     const char *text =
@@ -87,15 +87,33 @@ static __attribute__((noinline, cold)) bool refuse_client(const struct command_c
     return text != NULL;
 }
 
+const char *storages_incomplete_error(const struct storages *storages) {
+    if (storages->restore.phase == RESTORE_LOADING)
+        return "LOADING Hamok is loading a backup: wait for hamok restore FILE to finish";
+    if (storages->restore.phase == RESTORE_INCOMPLETE)
+        return "LOADING a restore has deleted the data and has not finished: run hamok restore "
+               "FILE";
+    if (storages->source.phase == SOURCE_LOADING) return REPLY_LOADING_SOURCE;
+    if (!storages->source.is_incomplete) return NULL;
+    return "LOADING a full sync has deleted the data and has not finished: see source_error in "
+           "INFO, or accept an empty database with REPLICAOF NO ONE FORCE";
+}
+
+const char *storages_read_only_error(const struct storages *storages) {
+    if (LIKELY(!storages_is_read_only(storages))) return NULL;
+    if (source_is_followed(&storages->source)) return REPLY_READ_ONLY;
+    if (storages->restore.phase != RESTORE_PAUSED) return storages_incomplete_error(storages);
+    return "READONLY writes are paused: wait for hamok restore FILE to finish, or send RAFT "
+           "RESTORE CANCEL to the leader";
+}
+
 const char *storages_source_refusal(const struct storages *storages,
                                     const struct command *command) {
-    if (!source_is_followed(&storages->source)) return NULL;
-    if (command->flags & COMMAND_WRITE) return REPLY_READ_ONLY;
-    bool needs_data = command->place == COMMAND_READ || command->key_flags != NULL ||
-                      (command->flags & COMMAND_SCRIPTED) != 0;
-    bool is_loading = storages->source.phase == SOURCE_LOADING && needs_data &&
+    if (command->flags & COMMAND_WRITE) return storages_read_only_error(storages);
+    bool needs_data = (command->place == COMMAND_READ || command->key_flags != NULL ||
+                       (command->flags & COMMAND_SCRIPTED) != 0) &&
                       !(command->flags & (COMMAND_LOADING | COMMAND_PUBSUB));
-    return is_loading ? REPLY_LOADING_SOURCE : NULL;
+    return needs_data ? storages_incomplete_error(storages) : NULL;
 }
 
 /* While deleted data occupies memory, any write may need that memory, with or without an
@@ -110,7 +128,7 @@ static __attribute__((noinline, cold)) void announce_arguments(const struct comm
 
 void storages_run(struct command_call *call) {
     struct storages *storages = call->storages;
-    if (UNLIKELY(source_is_followed(&storages->source)) && refuse_client(call)) return;
+    if (UNLIKELY(storages_is_read_only(storages)) && refuse_client(call)) return;
     /* RAFT SET may have taken away the database that the client had selected: empty as it is, it
      * has to stay so. */
     if (UNLIKELY(call->db >= storages->settings.databases) && call->command->key_flags != NULL &&

@@ -18,8 +18,8 @@
 #include "storages/core/structures/module_names.h"
 #include "storages/core/structures/pause.h"
 #include "storages/core/structures/renamed_commands.h"
+#include "storages/core/structures/restore_state.h"
 #include "storages/core/structures/settings.h"
-#include "storages/core/structures/source_state.h"
 #include "storages/core/structures/watch_ring.h"
 #include "storages/core/structures/work_counter.h"
 #include "storages/core/subscribers/outbox.h"
@@ -125,8 +125,8 @@ struct storages {
     bool runs_source; /* inside storages_run_from_source() */
     bool runs_valkey; /* the running command comes from a Valkey's stream or append-only file */
     struct source_state source;
-    /* Node-local, in SOURCE_LOADING: the reader of the full sync, and the function that frees it.
-     */
+    struct restore_state restore;
+    /* Node-local, while storages_loads_file(): its reader, and the function that frees it. */
     struct rdb_reader *source_reader;
     void (*destroy_source_reader)(struct rdb_reader *reader);
     struct module_names source_skipped_modules; /* node-local: for the server log */
@@ -165,6 +165,16 @@ void storages_discard_slot_index(struct storages *storages, struct storages *fro
 void storages_include_database(struct storages *storages, uint8_t db);
 /* Frees the reader of a full sync, if there is one. */
 void storages_drop_source_reader(struct storages *storages);
+
+/* Whether storages_read_only_error() has a text. */
+static inline bool storages_is_read_only(const struct storages *storages) {
+    return source_is_followed(&storages->source) || storages->restore.phase != RESTORE_NONE;
+}
+
+/* Whether only a source or a file may change keys, so that none expires and no feed grows. */
+static inline bool storages_is_copy(const struct storages *storages) {
+    return source_is_followed(&storages->source) || storages->restore.phase == RESTORE_LOADING;
+}
 /* Creates the index when it is first needed. */
 struct label_index *storages_label_index(struct storages *storages, uint8_t db);
 /* An empty table for a database. */

@@ -81,7 +81,7 @@ void storages_unit_end(struct storages *storages);
  * expired, no expiry is past, and command-budget does not apply. Requires
  * call->in_group, so the caller ends the unit. */
 void storages_run_from_source(struct command_call *call);
-/* The error that a client's command gets because the cluster follows a source, or NULL. */
+/* The error that a client's command gets because of a followed source or a restore, or NULL. */
 const char *storages_source_refusal(const struct storages *storages, const struct command *command);
 /* Between two commands of a script: fills the holes early if they take too much memory. */
 void storages_limit_holes(struct storages *storages);

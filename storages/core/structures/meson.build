@@ -13,6 +13,7 @@ storages_sources += files(
   'power.c',
   'removals.c',
   'renamed_commands.c',
+  'restore_state.c',
   'scan_memory.c',
   'source_state.c',
   'watch_ring.c',

@@ -12,7 +12,8 @@ enum {
     FLAG_MAY_REPLACE = 1 << 2,
     FLAG_ONLY_COPY = 1 << 3,
     FLAG_VALKEY = 1 << 4,
-    FLAGS_ALL = (1 << 5) - 1,
+    FLAG_INCOMPLETE = 1 << 5,
+    FLAGS_ALL = (1 << 6) - 1,
     NUMBERS_AT = 7,
     TEXTS_AT = NUMBERS_AT + 7 * 8,
 };
@@ -50,16 +51,21 @@ void source_append_printable(struct buffer *out, struct bytes text, size_t size_
         buffer_append_byte(out, is_printable(text.data[i]) ? text.data[i] : (char)'?');
 }
 
-void source_set_error(struct source_state *source, struct bytes text) {
-    memset(source->error, 0, sizeof(source->error));
+void source_copy_error(char error[static SOURCE_ERROR_MAX + 1], struct bytes text) {
+    memset(error, 0, SOURCE_ERROR_MAX + 1);
     for (size_t i = 0; i < text.size && i < SOURCE_ERROR_MAX; i++)
-        source->error[i] = is_printable(text.data[i]) ? text.data[i] : (char)'?';
+        error[i] = is_printable(text.data[i]) ? text.data[i] : (char)'?';
+}
+
+void source_set_error(struct source_state *source, struct bytes text) {
+    source_copy_error(source->error, text);
 }
 
 void source_state_save(const struct source_state *source, struct buffer *out) {
-    int flags = (source->is_redis_8 ? FLAG_REDIS_8 : 0) | (source->is_linked ? FLAG_LINKED : 0) |
-                (source->may_replace ? FLAG_MAY_REPLACE : 0) |
-                (source->is_only_copy ? FLAG_ONLY_COPY : 0) | (source->is_valkey ? FLAG_VALKEY : 0);
+    int flags =
+        (source->is_redis_8 ? FLAG_REDIS_8 : 0) | (source->is_linked ? FLAG_LINKED : 0) |
+        (source->may_replace ? FLAG_MAY_REPLACE : 0) | (source->is_only_copy ? FLAG_ONLY_COPY : 0) |
+        (source->is_valkey ? FLAG_VALKEY : 0) | (source->is_incomplete ? FLAG_INCOMPLETE : 0);
     buffer_append_byte(out, (char)source->phase);
     buffer_append_byte(out, (char)flags);
     buffer_append_byte(out, (char)source->db);
@@ -100,6 +106,7 @@ bool source_state_load(struct source_state *source, struct bytes value) {
         .is_linked = (flags & FLAG_LINKED) != 0,
         .may_replace = (flags & FLAG_MAY_REPLACE) != 0,
         .is_only_copy = (flags & FLAG_ONLY_COPY) != 0,
+        .is_incomplete = (flags & FLAG_INCOMPLETE) != 0,
         .db = (uint8_t)value.data[2],
         .port = (uint16_t)port,
         .generation = load_u64(numbers),

@@ -45,8 +45,10 @@ struct source_state { /* zeroed: never followed anything */
     bool is_linked;    /* the leader of this term has a working link */
     bool may_replace;  /* REPLICAOF or FAILOVER FORCE permits a full sync under another ID */
     bool is_only_copy; /* the source has lost this data: REPLICAOF needs DISCARD */
-    int64_t heard_ms;  /* log time of the last data from the source */
-    int64_t down_ms;   /* log time at which the link went down; 0: it never was up */
+    /* A full sync has deleted the data, and none has completed since (LEVEL_OF_RESTORE). */
+    bool is_incomplete;
+    int64_t heard_ms; /* log time of the last data from the source */
+    int64_t down_ms;  /* log time at which the link went down; 0: it never was up */
 
     uint64_t loaded_bytes, total_bytes; /* of the RDB file; total 0: unknown */
     /* Why the link is down or following has stopped: printable ASCII, or "". In SOURCE_NONE, why
@@ -86,7 +88,8 @@ bool source_host_is_valid(struct bytes host);
 bool source_id_is_valid(struct bytes id);
 /* Appends up to `size_max` bytes of `text`, with '?' for each byte that is not printable ASCII. */
 void source_append_printable(struct buffer *out, struct bytes text, size_t size_max);
-/* Stores `text` in that form. */
+/* These two store `text` in that form. */
+void source_copy_error(char error[static SOURCE_ERROR_MAX + 1], struct bytes text);
 void source_set_error(struct source_state *source, struct bytes text);
 
 /* The value of this AUX field, which a snapshot has once `generation` is above 0. */

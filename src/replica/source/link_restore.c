@@ -1,0 +1,117 @@
+/* link_restore.c: the leader's side of RAFT RESTORE. A client takes the place of the source: its
+ * file goes into the input of the replication connection, which has no socket then. */
+#include "src/replica/session/session_internal.h"
+#include "src/replica/source/source_link_internal.h"
+#include "storages/snapshot/live_restore.h"
+
+enum {
+    /* A restore that has ended early leaves its pieces in the log. The next one waits this long
+     * before it loads, so that the nodes can begin a snapshot. */
+    COMPACTION_PAUSE_US = 1000 * 1000,
+    COMPACTION_US = 10 * 1000 * 1000, /* a full disk is tolerated this long, for the same reason */
+};
+
+bool link_restore_is_running(const struct source_link *link) {
+    const struct link_restore *restore = &link->restore;
+    const struct replica *replica = link->replica;
+    return restore->id != 0 && link_leads_in(link, restore->term) &&
+           (replica->applied_index < restore->id ||
+            restore_is_running(storages_restore_state(replica->storages), restore->id));
+}
+
+void link_restore_begin(struct source_link *link, uint64_t client, uint64_t size_bytes) {
+    const struct replica *replica = link->replica;
+    bool is_retry = storages_restore_state(replica->storages)->phase == RESTORE_INCOMPLETE;
+    source_link_reset(link);
+    source_link_propose(link,
+                        (struct source_entry){.step = SOURCE_RESTORE_BEGIN, .to = size_bytes});
+    link->restore = (struct link_restore){.id = link->proposed_index,
+                                          .term = replica->leading_term,
+                                          .client = client,
+                                          .size_bytes = size_bytes};
+    link->session = (struct link_session){
+        .generation = link->restore.id,
+        .step = LINK_FILE,
+        .start_index = UINT64_MAX,
+        .retry_us = is_retry ? link_now_us(link) + COMPACTION_PAUSE_US : 0,
+    };
+}
+
+void link_restore_receive(struct source_link *link, struct bytes piece) {
+    struct source_connection *connection = &link->connections[SOURCE_REPLICATION];
+    buffer_consume(&connection->input, connection->consumed);
+    connection->consumed = 0;
+    buffer_append_bytes(&connection->input, piece);
+    link->restore.received_bytes += piece.size;
+    link->has_work = true;
+}
+
+static void give_up_restore(struct source_link *link, enum restore_result result,
+                            const char *reason) {
+    source_link_propose(link, (struct source_entry){.step = SOURCE_RESTORE_ABORT,
+                                                    .detail = (uint8_t)result,
+                                                    .data = bytes_of_text(reason)});
+    link->restore.is_ending = true;
+}
+
+/* Returns NULL if the restore can continue. Once the whole file has arrived, it needs no client. */
+static const char *why_client_is_lost(struct source_link *link) {
+    struct link_restore *restore = &link->restore;
+    if (restore->received_bytes == restore->size_bytes) return NULL;
+    const struct session *client = replica_find_session(link->replica, restore->client);
+    if (client == NULL) return "its client has disconnected";
+    if (client->task != NULL) restore->busy_us = link_now_us(link);
+    uint64_t active_us =
+        client->last_active_us > restore->busy_us ? client->last_active_us : restore->busy_us;
+    return link_now_us(link) - active_us < link->settings->timeout_us
+               ? NULL
+               : "its client has sent nothing within repl-timeout";
+}
+
+/* maxmemory does not apply, or a full cluster could not restore its own backup. */
+static const char *why_file_does_not_fit(struct source_link *link) {
+    struct link_session *session = &link->session;
+    session->lacks_room = source_link_lacks_room(link);
+    bool lacks_memory = session->lacks_room && !storages_free_some(link->replica->storages, 0);
+    if (source_link_has_lasted(link, lacks_memory, &session->out_of_memory_us, SHORTAGE_US))
+        return "a node has no memory for the file's data";
+    bool lacks_space = link->restore.received_bytes > 0 && source_link_load_lacks_space(link);
+    return source_link_has_lasted(link, lacks_space, &session->disk_full_us, COMPACTION_US)
+               ? "a node's disk has no space for the file"
+               : NULL;
+}
+
+static void propose_restore_pieces(struct source_link *link) {
+    struct link_session *session = &link->session;
+    struct bytes input = source_link_input(link, SOURCE_REPLICATION);
+    size_t piece_size = source_link_piece_size(link);
+    while (input.size > 0 && source_link_has_room(link, input.size)) {
+        if (session->start_index == UINT64_MAX) {
+            source_link_propose(link, (struct source_entry){.step = SOURCE_RESTORE_CLEAR});
+            session->start_index = link->proposed_index;
+            session->snapshot_was_wanted = link->replica->snapshots.is_wanted;
+        }
+        struct source_entry entry = {.step = SOURCE_RESTORE_PIECE,
+                                     .from = link->restore.received_bytes - input.size,
+                                     .data = bytes_slice(input, 0, piece_size)};
+        source_link_propose(link, entry);
+        input = bytes_slice(input, entry.data.size, SIZE_MAX);
+    }
+    source_link_keep_input(link, SOURCE_REPLICATION, input);
+}
+
+void link_restore_tend(struct source_link *link) {
+    const struct link_session *session = &link->session;
+    if (link->restore.is_ending || !source_link_may_propose(link)) return;
+    const char *lost = why_client_is_lost(link), *unfit = why_file_does_not_fit(link);
+    bool blocks_snapshot = session->start_index != UINT64_MAX &&
+                           link->replica->snapshots.is_wanted && !session->snapshot_was_wanted;
+    if (lost != NULL)
+        give_up_restore(link, RESTORE_INTERRUPTED, lost);
+    else if (unfit != NULL)
+        give_up_restore(link, RESTORE_FAILED, unfit);
+    else if (blocks_snapshot)
+        give_up_restore(link, RESTORE_INTERRUPTED, "a node needed a snapshot");
+    else if (!session->lacks_room && link_now_us(link) >= session->retry_us)
+        propose_restore_pieces(link);
+}

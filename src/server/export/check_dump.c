@@ -1,0 +1,159 @@
+/* check_dump.c: see check_dump.h. */
+#include "src/server/export/check_dump.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "base/number.h"
+#include "src/server/config/config_text.h"
+#include "src/server/os/clock.h"
+#include "src/server/os/file_access.h"
+#include "src/server/peer/identity.h"
+#include "storages/core/keyspace/settings_table.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_format.h"
+#include "storages/search/schema/schema_set.h"
+#include "storages/snapshot/rdb_read.h"
+
+struct dump_check {
+    const char *name;
+    struct storages *storages; /* gets the functions and search indexes */
+    struct storages_settings defaults;
+    struct rdb_reader *reader;
+    uint64_t keys, memory_bytes;
+    unsigned highest_db;
+};
+
+static void measure_key(void *context, uint8_t db, const struct item *item) {
+    enum { TABLE_BYTES = 20, EXPIRY_BYTES = 16 }; /* a key's average share of the indexes */
+    struct dump_check *check = context;
+    check->keys++;
+    if (db > check->highest_db) check->highest_db = db;
+    check->memory_bytes += item_memory(item) + TABLE_BYTES;
+    if (item->flags & ITEM_DEADLINE) check->memory_bytes += EXPIRY_BYTES;
+    if (item_type(item) != ITEM_RECORD)
+        check->memory_bytes +=
+            storages_class(check->storages, item_type(item))->memory(item_value(item));
+}
+
+/* False with errno. The reader keeps its own error. */
+static bool feed_file(const struct dump_check *check) {
+    enum { READ_BYTES = 1 << 20 };
+    int fd = open(check->name, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return false;
+    char *piece = memory_allocate(READ_BYTES);
+    ssize_t size;
+    do
+        size = read(fd, piece, READ_BYTES);
+    while (size > 0 && rdb_reader_feed(check->reader, bytes_of(piece, (size_t)size)) == ERROR_NONE);
+    int reason = errno;
+    memory_release(piece);
+    close(fd);
+    errno = reason;
+    return size >= 0;
+}
+
+static bool verify_file(const struct dump_check *check) {
+    static const char *const advice[] = {
+        [RDB_REMEDY_NONE] = "",
+        [RDB_REMEDY_DROP_MODULES] = ": to leave it out, use --convert-dump with --drop-modules",
+        [RDB_REMEDY_RELAX_VERSION] = ": to try it anyway, set rdb-version-check relaxed",
+        [RDB_REMEDY_KEEP_MODULE] = "",
+        [RDB_REMEDY_SAVE_AGAIN] = (": " RDB_SAVE_AGAIN_TEXT),
+    };
+    if (!feed_file(check)) {
+        fprintf(stderr, "hamok-server: can't read %s: %s\n", check->name,
+                file_error(check->name, NULL).text);
+        return false;
+    }
+    if (rdb_reader_end(check->reader) == ERROR_NONE) return true;
+    fprintf(stderr, "hamok-server: %s can't be loaded: %s%s\n", check->name,
+            rdb_reader_error(check->reader), advice[rdb_reader_remedy(check->reader)]);
+    return false;
+}
+
+static void print_named(const char *kind, struct bytes name) {
+    struct buffer quoted = {0};
+    config_quote(&quoted, name);
+    printf("%s: %.*s\n", kind, (int)quoted.size, quoted.data);
+    buffer_clear(&quoted);
+}
+
+/* A restore reads neither the users nor the feeds, so those of a newer format are no error. */
+static void print_dump_users(const struct dump_check *check) {
+    struct users users = {0};
+    struct bytes text;
+    if (rdb_reader_find_pair(check->reader, BYTES(RDB_AUX_USERS), &text) &&
+        users_load(&users, text, storages_hash_seed(check->storages)))
+        for (uint32_t i = 0; i < users_count(&users); i++)
+            print_named("user", account_name(users_at(&users, i)));
+    users_clear(&users);
+}
+
+static void print_dump_feeds(const struct dump_check *check) {
+    struct feeds feeds = {0};
+    struct bytes text;
+    if (rdb_reader_find_pair(check->reader, BYTES(RDB_AUX_FEEDS), &text) &&
+        feeds_load(&feeds, text))
+        for (uint32_t i = 0; i < feeds.count; i++)
+            print_named("feed", buffer_bytes(&feeds.at[i].key));
+    feeds_clear(&feeds);
+}
+
+static void print_dump_settings(const struct dump_check *check) {
+    struct buffer field = {0};
+    for (uint32_t i = 0; settings_name(i) != NULL; i++) {
+        struct bytes text;
+        int64_t value;
+        field.size = 0;
+        buffer_append_format(&field, RDB_AUX_SETTING "%s", settings_name(i));
+        if (rdb_reader_find_pair(check->reader, buffer_bytes(&field), &text) &&
+            number_parse_i64(text, &value) && value != settings_value(&check->defaults, i))
+            print_named("setting", bytes_of_text(settings_name(i)));
+    }
+    buffer_clear(&field);
+}
+
+static void print_findings(const struct dump_check *check) {
+    struct rdb_read_statistics statistics = rdb_reader_statistics(check->reader);
+    printf("bytes: %" PRIu64 "\nkeys: %" PRIu64 "\nexpired_keys: %" PRIu64
+           "\nmemory_bytes: %" PRIu64
+           "\nhighest_database: %u\nfunctions: %u\nindexes: %u\none_shard: %s\n",
+           statistics.bytes, check->keys, statistics.keys_expired, check->memory_bytes,
+           check->highest_db, libraries_count(storages_libraries(check->storages)),
+           schemas_count(check->storages), statistics.missing_slots > 0 ? "yes" : "no");
+    print_dump_users(check);
+    print_dump_settings(check);
+    print_dump_feeds(check);
+}
+
+int check_dump_main(int count, char **arguments) {
+    bool has_mode = count == 3 && strcmp(arguments[1], "--rdb-version-check") == 0;
+    bool is_relaxed = has_mode && strcmp(arguments[2], "relaxed") == 0;
+    if (count != 1 && !is_relaxed && !(has_mode && strcmp(arguments[2], "strict") == 0)) {
+        fprintf(stderr, "hamok-server: usage: hamok-server --check-dump FILE "
+                        "[--rdb-version-check relaxed]\n");
+        return 1;
+    }
+    uint64_t hash_seed;
+    entropy_fill(&hash_seed, sizeof(hash_seed));
+    struct dump_check check = {.name = arguments[0], .storages = storages_create(hash_seed)};
+    check.defaults = *storages_settings(check.storages);
+    check.reader = rdb_reader_create(&(struct rdb_read_options){.storages = check.storages,
+                                                                .mode = RDB_IMPORT,
+                                                                .now_ms = (int64_t)wall_clock_ms(),
+                                                                .keeps_configuration = true,
+                                                                .is_relaxed = is_relaxed,
+                                                                .visit = measure_key,
+                                                                .context = &check});
+    bool is_good = verify_file(&check);
+    if (is_good) print_findings(&check);
+    rdb_reader_destroy(check.reader);
+    storages_destroy(check.storages);
+    return is_good ? 0 : 1;
+}

@@ -1,0 +1,15 @@
+/* live_load.h: loads an RDB file from the log into the live keyspace, for a full sync (source.h) or
+ * a restore (live_restore.h). The caller keeps clients away from the data meanwhile. */
+#pragma once
+
+#include "storages/snapshot/rdb_read.h"
+
+/* Ends the outgoing replication stream, and deletes all keys, functions and search indexes. Keys
+ * that expire up to the Unix time `now_ms` will be left out. */
+void live_load_begin(struct storages *storages, int64_t now_ms);
+/* After an error, storages->source_reader has the reason. */
+enum error live_load_feed(struct storages *storages, struct bytes piece) MUST_USE;
+/* After rdb_reader_end() has succeeded. */
+void live_load_finish(struct storages *storages);
+/* Deletes what has been loaded. */
+void live_load_drop(struct storages *storages);

@@ -1,0 +1,28 @@
+/* live_restore.h: the steps of RAFT RESTORE in the apply (structures/restore_state.h).
+ *
+ * A leader proposes steps without waiting for those before them, so each function does nothing if
+ * the state does not allow its step. `id` is that of the restore to which the step belongs. */
+#pragma once
+
+#include "storages/core/structures/restore_state.h"
+
+#define REPLY_RESTORE_RUNNING                                                                      \
+    "ERR another restore is running: wait for it, or end it with RAFT RESTORE CANCEL"
+
+/* The error reply's text if no restore can begin now, or NULL. */
+const char *live_restore_obstacle(const struct storages *storages);
+
+struct restore_file {
+    uint64_t id, size_bytes;
+};
+/* Stops the writes of clients. */
+void live_restore_begin(struct storages *storages, struct restore_file file);
+/* Deletes the old data. */
+void live_restore_clear(struct storages *storages, uint64_t id);
+/* Loads the piece that begins at `offset`. The last one completes the restore. */
+void live_restore_load(struct storages *storages, uint64_t id, uint64_t offset, struct bytes piece);
+/* Ends the restore as interrupted, failed or cancelled. Deleted data stays missing. */
+void live_restore_abort(struct storages *storages, uint64_t id, enum restore_result result,
+                        struct bytes error);
+/* Allows writes again. If the old data is deleted, it does so only if `is_forced`. */
+void live_restore_cancel(struct storages *storages, bool is_forced);

@@ -11,11 +11,13 @@
  *                                         So neither grows much beyond the smaller one of what
  *                                         all requests and all replies would take
  *     its read window is full (output.h)  it is not read from. That too hangs on the log alone
+ *     it sends a file (RAFT RESTORE)      likewise, while a piece waits
  *     it is blocked (WAIT, BLPOP)         its requests are kept; no turn looks at it */
 #include "base/memory.h"
 #include "src/replica/session/admission.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/session_internal.h"
+#include "src/replica/state/task.h"
 #include "storages/generic/eviction.h"
 
 /* A client that has this many bytes of waiting reads and replies is not read from any further. */
@@ -92,6 +94,7 @@ bool session_is_held(struct replica *replica, const struct session *session, boo
 
 bool session_may_read(const struct replica *replica, const struct session *session) {
     if (session->ending != SESSION_STAYS) return false;
+    if (UNLIKELY(session->task != NULL) && session->task->stops_reading) return false;
     if (session->holds || session_is_stopped(session) || session_awaits_index(session) ||
         (session->subscribing.is_stopped && session->wait.reason != REASON_NONE))
         return has_room_to_keep(replica, session);

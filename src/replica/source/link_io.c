@@ -4,6 +4,7 @@
 
 enum {
     READ_SIZE = 256 << 10,
+    INPUT_MAX = 1 << 20, /* except for a single larger command */
     /* Enough to keep the disks busy, and little enough to apply between two heartbeats. */
     IN_FLIGHT_BYTES_MAX = 4 << 20,
     FILE_IN_FLIGHT_BYTES_MAX = 1 << 20, /* An RDB file is much denser than commands. */
@@ -34,7 +35,7 @@ bool source_link_may_read(const struct source_link *link, enum source_channel ch
     const struct source_connection *connection = &link->connections[channel];
     if (connection->number == 0 || connection->failure.size > 0) return false;
     if (channel == SOURCE_REPLICATION && link->session.lacks_room) return false;
-    return source_link_input(link, channel).size < LINK_INPUT_MAX ||
+    return source_link_input(link, channel).size < INPUT_MAX ||
            (channel == SOURCE_REPLICATION && link->session.is_starved);
 }
 
@@ -99,7 +100,7 @@ void source_link_keep_input(struct source_link *link, enum source_channel channe
                             struct bytes rest) {
     struct source_connection *connection = &link->connections[channel];
     connection->consumed = connection->input.size - rest.size;
-    if (rest.size > 0 || connection->input.capacity <= (size_t)4 * LINK_INPUT_MAX) return;
+    if (rest.size > 0 || connection->input.capacity <= (size_t)4 * INPUT_MAX) return;
     buffer_clear(&connection->input);
     connection->consumed = 0;
 }
@@ -174,6 +175,9 @@ bool source_link_load_lacks_space(const struct source_link *link) {
 
 size_t source_link_file_window(const struct source_link *link) {
     uint64_t bytes = replica_entry_room(link->replica) / FILE_MEMORY_SHARE;
+    /* The entry that ends the load must still fit the spare segment of a full disk. */
+    uint64_t segment_size = link->replica->disk_space.budget.segment_size;
+    if (bytes > segment_size) bytes = segment_size;
     if (bytes < FILE_IN_FLIGHT_BYTES_MIN) return FILE_IN_FLIGHT_BYTES_MIN;
     return bytes < FILE_IN_FLIGHT_BYTES_MAX ? bytes : FILE_IN_FLIGHT_BYTES_MAX;
 }

@@ -37,11 +37,17 @@ void link_restore_begin(struct source_link *link, uint64_t client, uint64_t size
     };
 }
 
+/* A new buffer each time, so that it shrinks with the window when memory gets short. */
 void link_restore_receive(struct source_link *link, struct bytes piece) {
     struct source_connection *connection = &link->connections[SOURCE_REPLICATION];
-    buffer_consume(&connection->input, connection->consumed);
+    struct bytes rest = source_link_input(link, SOURCE_REPLICATION);
+    struct buffer input = {0};
+    (void)buffer_reserve(&input, rest.size + piece.size);
+    buffer_append_bytes(&input, rest);
+    buffer_append_bytes(&input, piece);
+    buffer_clear(&connection->input);
+    connection->input = input;
     connection->consumed = 0;
-    buffer_append_bytes(&connection->input, piece);
     link->restore.received_bytes += piece.size;
     link->has_work = true;
 }
@@ -68,10 +74,19 @@ static const char *why_client_is_lost(struct source_link *link) {
                : "its client has sent nothing within repl-timeout";
 }
 
-/* maxmemory does not apply, or a full cluster could not restore its own backup. */
+/* A full cluster must be able to load its own backup, beside the pieces in flight. So maxmemory
+ * does not apply, and the load may go on until a member is exhausted. That figure is current only
+ * while memory is low. */
+static bool file_lacks_room(struct source_link *link) {
+    if (!source_link_lacks_room(link)) return false;
+    const struct fullest_member *fullest = replica_fullest_member(link->replica);
+    return !fullest_member_is_low(fullest) ||
+           fullest->exhausted_bytes <= (int64_t)source_link_pending_bytes(link);
+}
+
 static const char *why_file_does_not_fit(struct source_link *link) {
     struct link_session *session = &link->session;
-    session->lacks_room = source_link_lacks_room(link);
+    session->lacks_room = file_lacks_room(link);
     bool lacks_memory = session->lacks_room && !storages_free_some(link->replica->storages, 0);
     if (source_link_has_lasted(link, lacks_memory, &session->out_of_memory_us, SHORTAGE_US))
         return "a node has no memory for the file's data";

@@ -90,8 +90,8 @@ static bool poll_data(struct task *base, struct command_call *call) {
     struct source_link *link = task->link;
     const struct restore_state *state = storages_restore_state(call->storages);
     if (link->restore.id == task->index && link_restore_is_running(link)) {
-        if (task->is_last || source_link_input(link, SOURCE_REPLICATION).size >= LINK_INPUT_MAX)
-            return false;
+        size_t waiting_bytes = source_link_input(link, SOURCE_REPLICATION).size;
+        if (task->is_last || waiting_bytes >= source_link_file_window(link)) return false;
     } else if (state->id != task->index || state->result != RESTORE_COMPLETED) {
         reply_not_running(call, task->index, outcome_unknown);
         return true;
@@ -123,8 +123,9 @@ static void run_restore_data(struct source_link *link, struct command_call *call
         bool is_last = restore->received_bytes == restore->size_bytes &&
                        !INJECTED(link->replica->config.planted_source, SOURCE_PLANTED_REPLY_EARLY);
         await_step(link, call,
-                   (struct restore_task){
-                       .task.poll = poll_data, .index = restore->id, .is_last = is_last});
+                   (struct restore_task){.task = {.poll = poll_data, .stops_reading = true},
+                                         .index = restore->id,
+                                         .is_last = is_last});
     }
 }
 

@@ -176,9 +176,8 @@ bool source_link_has_lasted(const struct source_link *link, bool holds, uint64_t
     return holds && link_now_us(link) - *since_us >= span_us;
 }
 
-/* What a large string, command or transaction that is arriving has yet to allocate. A command is
- * copied into its record, the log entry and the value. */
-static uint64_t pending_bytes(const struct source_link *link) {
+/* A command is copied into its record, the log entry and the value. */
+uint64_t source_link_pending_bytes(const struct source_link *link) {
     enum { LARGE_BYTES = 2 << 20, COPIES = 3, BYTES_PER_ARGUMENT = 64 };
     const struct rdb_reader *reader = link->replica->storages->source_reader;
     if (reader != NULL) return memory_round_up(rdb_reader_pending_bytes(reader));
@@ -192,7 +191,7 @@ bool source_link_lacks_room(struct source_link *link) {
     struct replica *replica = link->replica;
     if (link->session.step < LINK_FILE || link->session.start_index > replica->applied_index)
         return false;
-    uint64_t pending = pending_bytes(link);
+    uint64_t pending = source_link_pending_bytes(link);
     if (pending > 0 || link->session.step == LINK_FILE) (void)smallest_member_measure(replica, 0);
     return replica_entry_room(replica) <= pending;
 }

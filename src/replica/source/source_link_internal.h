@@ -11,8 +11,7 @@
 #include "storages/snapshot/source.h"
 
 enum {
-    IN_FLIGHT_MAX = 64,       /* entries with data */
-    LINK_INPUT_MAX = 1 << 20, /* bytes, except for a single larger command */
+    IN_FLIGHT_MAX = 64, /* entries with data */
     /* Memory or disk space may be short for a moment. The link waits this long before it stops. */
     SHORTAGE_US = 2 * 1000 * 1000,
 };
@@ -131,7 +130,9 @@ static inline bool link_leads_in(const struct source_link *link, uint64_t term) 
 void source_link_reset(struct source_link *link);
 /* Whether this node leads, has applied all earlier terms, and is not transferring leadership. */
 bool source_link_may_propose(const struct source_link *link);
-/* Whether the smallest member lacks the memory for what is arriving. */
+/* What a large string, command or transaction that is arriving has yet to allocate. */
+uint64_t source_link_pending_bytes(const struct source_link *link);
+/* Whether the smallest member lacks the memory for that. */
 bool source_link_lacks_room(struct source_link *link);
 /* Whether the condition has held for `span_us`. */
 bool source_link_has_lasted(const struct source_link *link, bool holds, uint64_t *since_us,

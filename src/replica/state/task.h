@@ -21,6 +21,7 @@ struct task {
     /* Called exactly once, whether or not the task has finished. Frees the task. */
     void (*release)(struct task *task);
     bool may_never_end;                /* if so, it is dropped after its client's end of input */
+    bool stops_reading;                /* if so, its client's next commands stay in the socket */
     bool is_unblockable;               /* CLIENT UNBLOCK applies to it */
     enum command_unblocking unblocked; /* if so, the next poll has to reply */
 };

@@ -187,6 +187,8 @@ NEWER = {4: (
     (("TS.DELETERULE", "raw", "sums"), b"OK"),
 ), 23: (
     (("RAFT", "POPULATE", 2, "populated"), b"OK"),
+), 24: (
+    (("RAFT", "RESTORE", "CANCEL", "AGAIN"), "syntax error"),  # Its other replies depend on who leads.
 )}
 WORKER_RULES = ("~*", "+@read", "+@write", "-@dangerous")
 # Rules that have no effect from level 17 to 21, and must be stored there as those releases store them.

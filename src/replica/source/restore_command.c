@@ -10,7 +10,8 @@
 
 enum { RESTORE_PIECE_MAX = 16 << 20 };
 
-static const char outcome_unknown[] = "UNKNOWN the leader has changed: see restore_result in INFO";
+static const char outcome_unknown[] =
+    "UNKNOWN the leader may have changed: see restore_result in INFO";
 static const char bad_number[] = "ERR the size, the ID and the offset must not be negative";
 
 struct restore_task {

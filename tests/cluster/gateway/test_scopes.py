@@ -74,7 +74,7 @@ ARGUMENTS = {
     "ft.cursor": "READ i 1", "ft.explain": "i *", "ft.explaincli": "i *", "ft.profile": "i SEARCH QUERY *",
     "ft.get": "i k", "ft.mget": "i k", "ft.del": "i k", "ft.hybrid": "i SEARCH * VSIM @v $v",
     "synupdate": "i g t", "ft.syndump": "i", "ts.queryindex": "a=b", "ts.mget": "FILTER a=b",
-    "ts.mrange": "- + FILTER a=b", "ts.mrevrange": "- + FILTER a=b",
+    "ts.mrange": "- + FILTER a=b", "ts.mrevrange": "- + FILTER a=b", "raft|restore": "BEGIN 1",
 }
 
 

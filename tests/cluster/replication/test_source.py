@@ -224,7 +224,11 @@ def test_truncated_file():
         node.start()
         await_log(node, "the leader changed during the full sync")
         client = Connection(node)
-        expect(client.ask("DBSIZE"), 0, "the partial data is dropped")
+        client.ask("REPLCONF rdb-only 1")
+        for command in ("DBSIZE", "BGSAVE", "SYNC"):
+            check(client.ask(command).startswith("-LOADING"), f"{command} after the broken sync")
+        check("FORCE" in client.ask("REPLICAOF NO ONE"), "the form that Sentinel sends is refused")
+        expect([client.ask("REPLICAOF NO ONE FORCE"), client.ask("DBSIZE")], ["+OK", 0], "the partial data is dropped")
 
 
 def first_write(node):

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "src/replica/consensus/consensus_internal.h"
+#include "src/replica/source/source_apply.h"
 #include "src/replica/source/source_replies.h"
 #include "src/replica/state/source_entry.h"
 #include "storages/core/effects/effects.h"
@@ -187,6 +188,11 @@ Test(source, finds_the_end_mark_wherever_the_input_is_divided) {
     }
 }
 
+static void expect_no_data(void) {
+    cr_expect(strstr(source_box_ask(&box, "DBSIZE"), "-LOADING a full sync has deleted") != NULL);
+    cr_expect_eq(storages_db_size(replica_storages(box.replicas.replicas[1]), 0), 0);
+}
+
 Test(source, drops_a_bad_file) {
     static const struct {
         struct bytes input;
@@ -202,7 +208,7 @@ Test(source, drops_a_bad_file) {
         follow();
         source_box_receive(&box, SOURCE_REPLICATION, cases[i].input);
         expect_state(SOURCE_STOPPED, cases[i].error);
-        EXPECT("DBSIZE", ":0\r\n");
+        expect_no_data();
     }
 }
 
@@ -220,7 +226,50 @@ Test(source, repeats_an_interrupted_full_sync) {
     RECEIVE(FULL_RESYNC "$23\r\nREDIS");
     source_box_restart(&box);
     expect_state(SOURCE_CONNECTING, "leader changed");
+    expect_no_data();
+    source_box_run(&box, second_us);
+    RECEIVE(FULL_RESYNC "$23\r\n" ONE_KEY_RDB);
+    EXPECT("DBSIZE", ":1\r\n");
+}
+
+static void break_full_sync(void) {
+    follow();
+    RECEIVE(FULL_RESYNC "$23\r\nREDIS0009\0\1k\1v");
+    source_link_failed(box.link, SOURCE_REPLICATION, "reset");
+    source_box_run(&box, 10000);
+}
+
+Test(source, only_force_accepts_the_loss_after_a_broken_full_sync) {
+    break_full_sync();
+    cr_expect(replica_box_snapshot(&box.replicas, 1));
+    source_box_restart(&box);
+    expect_no_data();
+    EXPECT("SET a 1", READ_ONLY);
+    EXPECT("RAFT REPLICAOF other 6379", "+OK\r\n");
+    cr_expect(strstr(source_box_ask(&box, "RAFT REPLICAOF NO ONE"), "FORCE") != NULL);
+    expect_no_data();
+    EXPECT("RAFT REPLICAOF NO ONE FORCE", "+OK\r\n");
     EXPECT("DBSIZE", ":0\r\n");
+}
+
+Test(source, a_broken_full_sync_leaves_an_empty_database_at_level_23) {
+    source_box_clear(&box);
+    source_box_begin_at_level(&box, LEVEL_OF_RESTORE - 1);
+    break_full_sync();
+    EXPECT("DBSIZE", ":0\r\n");
+    source_box_run(&box, second_us);
+    RECEIVE(FULL_RESYNC "$23\r\nREDIS");
+    EXPECT("MULTI\r\nEXEC XX k", "+OK\r\n*-1\r\n");
+}
+
+Test(source, a_recovery_drops_a_partial_file) {
+    source_apply_recovery(box.replicas.replicas[1]);
+    expect_state(SOURCE_NONE, "");
+    follow();
+    RECEIVE(FULL_RESYNC "$23\r\nREDIS0009\0\1k\1v");
+    source_apply_recovery(box.replicas.replicas[1]);
+    expect_state(SOURCE_CONNECTING, "recovered");
+    expect_no_data();
 }
 
 /* --- the stream ------------------------------------------------------------------------------- */

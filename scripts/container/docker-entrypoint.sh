@@ -451,7 +451,7 @@ program+=("$1")
 options=("${@:2}")
 # The offline tools take no directives.
 for option in "${options[@]}"; do
-    if [[ $2 =~ ^(-v|-h|--version|--help)$ || $option =~ ^--(export|list|recover|convert-dump)$ ]]; then
+    if [[ $2 =~ ^(-v|-h|--version|--help)$ || $option =~ ^--(export|list|recover|check-dump|convert-dump)$ ]]; then
         directory=$(configured dir)
         run_without_root "${program[@]}" "${options[@]}"
     fi

@@ -181,6 +181,10 @@ static bool write_server_page(const char *path) {
              "Turn the stopped node in --dir, the survivor of a lost quorum, into a new cluster of "
              "one node. Acknowledged writes may be lost. It changes nothing unless --confirm names "
              "the last index, which it prints.");
+    put_item(
+        "--check-dump FILE",
+        "Verify the RDB file FILE without keeping its keys. Print their number, an estimate of "
+        "their memory, and the users, settings and feeds that a restore would leave out.");
     put_item("--convert-dump IN OUT",
              "Convert the RDB file IN for another server and write it to OUT. A dump needs this if "
              "it has hash fields with an expiry. --for valkey keeps their expiry in the format of "

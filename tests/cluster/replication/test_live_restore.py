@@ -65,6 +65,8 @@ def test_restore_with_a_witness_and_a_redis_replica():
         client = Connection(leader)
         client.do("EVAL", "for i = 1, 3000 do redis.call('set', i, ARGV[1]) end", 0, os.urandom(500))
         client.do("FUNCTION", "LOAD", LIBRARY)
+        client.ask("FT.CREATE index PREFIX 1 doc SCHEMA t TEXT")
+        client.ask("HSET doc t hello")
         data = backup(leader)
         for command in ("FLUSHALL", "FUNCTION FLUSH", "SET old 1", "ACL SETUSER ann on nopass +ping"):
             client.ask(command)
@@ -80,11 +82,13 @@ def test_restore_with_a_witness_and_a_redis_replica():
             expect([web.get(node, "/member").status for node in members], [200] * 3, "/member")
             expect(client.info_fields("loading", "restore_state", "restore_result", "role", "source_state"),
                    ["1", "loading", "running", "master", "none"], "INFO")
-            for command in ("GET old", "SAVE", "BGSAVE", "SYNC", "PSYNC ? -1", "RAFT VERIFY"):
+            for command in ("GET old", "SAVE", "BGSAVE", "SYNC", "PSYNC ? -1", "RAFT VERIFY", "FT.SEARCH index *", "FT._LIST"):
                 check(follower.do(*command.split()).startswith("-LOADING"), f"{command} while loading")
             expect(replica.connection.ask("KEYS *"), ["old"], "the replica keeps the old data")
             expect(send(client, restore_id, data[PIECE:], PIECE), "+OK", "the rest")
-            expect([follower.do("DBSIZE"), follower.do("FCALL", "one", 0)], [3000, 1], "the new data")
+            expect([follower.do("DBSIZE"), follower.do("FCALL", "one", 0)], [3001, 1], "the new data")
+            await_fact(lambda: follower.do("FT.SEARCH", "index", "hello", "NOCONTENT") == [1, "doc"], "the index")
+            client.ask("FT.DROPINDEX index DD")  # which this Redis cannot load
             await_fact(lambda: replica.connection.ask("DBSIZE") == 3000, "the replica has it too")
         expect(client.info_fields("restore_state", "restore_id", "restore_result", "restore_loaded_bytes", "loading"),
                ["none", str(restore_id), "completed", str(len(data)), "0"], "INFO afterwards")
@@ -95,14 +99,14 @@ def test_restore_with_a_witness_and_a_redis_replica():
 
 
 def test_no_file_gets_the_missing_data(directory):
-    with nodes.Cluster(build.SERVER, 1, ["--save", "1 1", "--raft-history", "1h"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, ["--save", "3600 1", "--raft-history", "1h"]) as (node,):
         client, dump = Connection(node), pathlib.Path(node.directory, "dump.rdb")
         out = pathlib.Path(directory, "out.rdb")
         client.ask("SET old 1")
-        await_fact(lambda: client.ask("SAVE") == "+OK", "SAVE")
+        expect(client.ask("SAVE"), "+OK", "SAVE")
         data = dump.read_bytes()
         break_off(node, data)
-        data = dump.read_bytes()
+        client.do("CONFIG", "SET", "save", "1 1")
         check("add FORCE" in client.ask("SHUTDOWN SAVE"), "SHUTDOWN SAVE is refused")
         check(isinstance(client.ask("RAFT SNAPSHOT"), int), "the log can be compacted")
         node.process.terminate()
@@ -130,7 +134,8 @@ def test_recover_in_the_middle_of_the_file():
         node.kill()
         done = tool("--dir", node.directory, "--recover")
         check(b"incomplete, because a restore" in done.stderr, f"the warning: {done}")
-        expect(tool("--dir", node.directory, "--recover", *done.stderr.decode().split()[-2:]).returncode, 0, "--recover")
+        confirmation = done.stderr.decode().split()[-2:]
+        expect(tool("--dir", node.directory, "--recover", *confirmation).returncode, 0, "--recover")
         client = start(node)
         check(client.ask("DBSIZE").startswith("-LOADING"), "the part of the file is not served")
         expect([restore(client, data), client.ask("GET old")], ["+OK", "1"], "another restore")

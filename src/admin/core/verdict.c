@@ -206,6 +206,22 @@ static void judge_source(struct verdict *verdict, const struct answer *reporter)
                "manual");
 }
 
+static void judge_restore(struct verdict *verdict, const struct answer *reporter) {
+    struct bytes state = answer_field(reporter, "restore_state");
+    if (state.size == 0 || text_is(state, "none")) return;
+    bool is_paused = text_is(state, "paused");
+    if (text_is(answer_field(reporter, "restore_result"), "running"))
+        append(add(verdict, is_paused ? SEVERITY_NO_WRITES : SEVERITY_STOPPED, "a restore is %s",
+                   is_paused ? "about to replace the data" : "loading its file"),
+               "wait until hamok restore has ended");
+    else
+        append(add(verdict, SEVERITY_STOPPED,
+                   "a restore has deleted the data, and has not finished (%.*s)",
+                   SPAN(answer_field(reporter, "restore_error"))),
+               "run: hamok restore FILE. For the earlier data, name the safety backup in the "
+               "directory hamok-restore");
+}
+
 static void judge_min_replicas(struct verdict *verdict, const struct node *leader) {
     struct bytes settings = buffer_bytes(&leader->answer->settings);
     int64_t good = answer_number(leader->answer, "min_slaves_good_slaves");
@@ -244,6 +260,7 @@ static int judge_shard(struct verdict *verdict, const struct view *view, size_t 
     if (shard->reporter == NULL) return -1;
     judge_members(verdict, view, shard, &census);
     judge_source(verdict, shard->reporter);
+    judge_restore(verdict, shard->reporter);
     if (leader != NULL) judge_min_replicas(verdict, leader);
     return census.tolerated;
 }

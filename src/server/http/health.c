@@ -666,6 +666,24 @@ static const struct health witness_cannot_hand_over = {
     "Repair this witness's disk, or start the data node that was the leader last.",
     "operate/disaster-recovery.md"};
 
+/* The restore's error text is not shown, because it may quote keys. */
+static struct health describe_restore(enum health_restore restore) {
+    if (restore == HEALTH_RESTORE_PAUSED)
+        return (struct health){"warning", "A restore is about to replace the data.",
+                               "No action is needed. Writes are refused until it has finished.",
+                               "operate/backup-and-restore.md"};
+    if (restore == HEALTH_RESTORE_LOADING)
+        return (struct health){
+            "starting", "A restore is loading its file.",
+            "No action is needed. Clients receive -LOADING until it has finished.", ""};
+    return with_command(
+        (struct health){"critical", "A restore has deleted the data, and has not finished.",
+                        "Clients receive -LOADING until you restore the file again, or the safety "
+                        "backup in the directory hamok-restore.",
+                        "operate/backup-and-restore.md"},
+        "To finish it", "restore FILE");
+}
+
 struct health health_assess(const struct health_facts *facts) {
     if (facts->is_stopping)
         return (struct health){"warning", "This node is shutting down.", "", ""};
@@ -690,6 +708,7 @@ struct health health_assess(const struct health_facts *facts) {
             "critical", "Writes are refused because the disk is full.",
             "Free disk space or enlarge the volume. Writes resume automatically.",
             "operate/disks.md"};
+    if (facts->restore != HEALTH_RESTORE_NONE) return describe_restore(facts->restore);
     if (facts->full_memory != 0)
         return describe_memory(facts, facts->full_memory, "critical",
                                "full, so writes that add data are refused");

@@ -19,6 +19,13 @@ enum health_source {
     HEALTH_SOURCE_UNKNOWN_LINK,   /* a witness knows only that there is a source */
 };
 
+enum health_restore {
+    HEALTH_RESTORE_NONE,
+    HEALTH_RESTORE_PAUSED,
+    HEALTH_RESTORE_LOADING,
+    HEALTH_RESTORE_UNFINISHED,
+};
+
 /* Sets of nodes are bits 1 << id. */
 struct health_facts {
     const char *state;                     /* INFO's raft_state */
@@ -34,6 +41,7 @@ struct health_facts {
     enum replica_outage outage;
     bool lacks_candidate; /* outage_is_due_to_priority() */
     enum health_source source;
+    enum health_restore restore;
     bool refuses_writes; /* for lack of disk space */
     bool exceeds_memory_limit;
     bool cannot_store_level; /* in the file `node` */

@@ -21,7 +21,7 @@
 #include "src/server/shards/migration_replies.h"
 #include "src/server/shards/shard_overview.h"
 #include "src/server/state/process_memory.h"
-#include "storages/core/structures/source_state.h"
+#include "storages/core/structures/restore_state.h"
 
 enum {
     LAGGING_SECONDS = 10,
@@ -254,6 +254,12 @@ static enum error last_save_error(const struct server *server) {
     return figures->last_error != ERROR_NONE ? figures->last_error : figures->last_save_error;
 }
 
+static enum health_restore restore_health(const struct restore_state *restore) {
+    if (restore->phase == RESTORE_NONE) return HEALTH_RESTORE_NONE;
+    if (restore->phase == RESTORE_PAUSED) return HEALTH_RESTORE_PAUSED;
+    return restore->result == RESTORE_RUNNING ? HEALTH_RESTORE_LOADING : HEALTH_RESTORE_UNFINISHED;
+}
+
 static void put_health(const struct observation *now, const struct charts *charts,
                        struct buffer *out) {
     const struct server *server = now->server;
@@ -267,6 +273,7 @@ static void put_health(const struct observation *now, const struct charts *chart
         .outage = replica_outage(server->replica),
         .lacks_candidate = outage_is_due_to_priority(server),
         .source = source_health(storages_source(replica_storages(server->replica))),
+        .restore = restore_health(storages_restore_state(replica_storages(server->replica))),
         .lacks_space = replica_lacks_space(server->replica),
         .files_are_deleted = replica_files_are_deleted(server->replica),
         .refuses_writes = server->write_refusal != NULL,

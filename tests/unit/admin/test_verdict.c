@@ -26,6 +26,10 @@ static const struct {
     {"", "tls_certificate_expires:864000", "", "", 1, "10 days left"},
     {"source_state:streaming\nmaster_link_status:up", "", "", "", 0, "hamok cut-over"},
     {"source_state:stopped\nsource_error:\033[2J", "", "", "", 2, "stopped: \\x1b[2J"},
+    {"restore_state:none\nrestore_result:failed", "", "", "", 0, "Healthy"},
+    {"restore_state:paused\nrestore_result:running", "", "", "", 2, "Refusing writes: a restore"},
+    {"restore_state:incomplete\nrestore_result:running", "", "", "", 2, "is loading its file"},
+    {"restore_state:incomplete\nrestore_result:failed", "", NULL, "", 2, "run: hamok restore FILE"},
     {"own_shard:id=x,slots=16000", "", "", "", 2, "no shard owns 384 of the slots"},
 };
 

@@ -267,6 +267,9 @@ static const struct {
      "hamok status"},
     {{THREE_UP, .is_out_of_memory = true, .degraded_shards = 1}, "maxmemory", "hamok status"},
     {{THIRD_DOWN, .is_out_of_memory = true}, "maxmemory", "hamok status"},
+    {{THREE_UP, .restore = HEALTH_RESTORE_PAUSED}, "about to replace the data", ""},
+    {{THREE_UP, THIRD_FULL, .restore = HEALTH_RESTORE_LOADING}, "A restore is loading", ""},
+    {{THIRD_DOWN, .restore = HEALTH_RESTORE_UNFINISHED}, "not finished", "hamok restore FILE"},
 };
 
 Test(http, health_names_hosts_and_a_command_that_can_work) {

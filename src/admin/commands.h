@@ -9,6 +9,7 @@
     X(status) \
     X(cli) \
     X(backup) \
+    X(restore) \
     X(add) \
     X(remove) \
     X(set) \

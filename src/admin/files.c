@@ -1,9 +1,12 @@
 /* files.c: see files.h. */
 #include "src/admin/files.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -34,6 +37,22 @@ struct bytes file_read(const char *path) {
 const char *file_read_line(const char *path) {
     const char *text = file_read(path).data;
     return text == NULL ? NULL : formatted("%.*s", (int)strcspn(text, "\r\n"), text);
+}
+
+const char *const *file_list(const char *directory, const char *pattern) {
+    static struct buffer paths;
+    struct dirent **entries = NULL;
+    int count = scandir(directory, &entries, NULL, alphasort);
+    paths.size = 0;
+    for (int i = 0; i < count; i++) {
+        const char *path = formatted("%s/%s", directory, entries[i]->d_name);
+        if (fnmatch(pattern, entries[i]->d_name, 0) == 0)
+            buffer_append(&paths, &path, sizeof(path));
+        free(entries[i]);
+    }
+    free(entries);
+    buffer_append(&paths, &(const char *){NULL}, sizeof(const char *));
+    return (const char *const *)paths.data;
 }
 
 static bool write_new(const char *path, struct bytes text, const struct stat *directory) {

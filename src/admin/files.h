@@ -8,6 +8,9 @@
 struct bytes file_read(const char *path);
 /* The first line without its end, or NULL if the file does not exist. */
 const char *file_read_line(const char *path);
+/* The paths of the entries whose names match a shell pattern, in order, and then NULL. Valid until
+ * the next call. A directory that cannot be read has none. */
+const char *const *file_list(const char *directory, const char *pattern);
 /* Creates or replaces the file atomically and durably, with mode 0600. */
 void file_replace(const char *path, struct bytes text);
 void file_remove(const char *path); /* It need not exist. */

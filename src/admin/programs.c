@@ -4,14 +4,17 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "src/admin/terminal.h"
 
-enum { PIECE_BYTES = 4096 };
+enum { PIECE_BYTES = 4096, KEEP_ALIVE_MS = 300 };
 
 const char *program_self(void) {
     char path[PATH_MAX];
@@ -31,6 +34,17 @@ const char *program_sibling(const char *name) {
     return name;
 }
 
+/* REDIS_CLI is split at spaces, so it cannot hold this program's path. */
+const char *program_prepare_backup(void) {
+    const char *self = program_self(), *name = strrchr(self, '/') + 1, *path = getenv("PATH");
+    setenv("PATH",
+           formatted("%.*s:%s", (int)(name - self), self, path == NULL ? "/usr/bin:/bin" : path),
+           1);
+    setenv("REDIS_CLI", formatted("%s cli", name), 1);
+    setenv("HAMOK_SERVER", program_sibling("hamok-server"), 0);
+    return program_sibling("hamok-backup");
+}
+
 void program_replace(const char *const *words) {
     fflush(stdout);
     signal(SIGPIPE, SIG_DFL);
@@ -41,19 +55,30 @@ void program_replace(const char *const *words) {
 }
 
 int program_run(const char *const *words, struct buffer *output) {
+    return program_run_while(words, output, NULL);
+}
+
+int program_run_while(const char *const *words, struct buffer *output, bool (*keep_alive)(void)) {
     int ends[2], status;
     fflush(stdout);
     pid_t child = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
     if (child < 0) fail("repeat the command", "cannot run %s: %s", words[0], strerror(errno));
     if (child == 0) {
+        prctl(PR_SET_PDEATHSIG, SIGTERM);
         if (output != NULL) dup2(ends[1], STDOUT_FILENO);
         program_replace(words);
     }
     close(ends[1]);
-    ssize_t size;
-    while (output != NULL &&
-           (size = read(ends[0], buffer_reserve(output, PIECE_BYTES), PIECE_BYTES)) > 0)
+    while (output != NULL) {
+        while (keep_alive != NULL && poll(&(struct pollfd){ends[0], POLLIN}, 1, KEEP_ALIVE_MS) == 0)
+            if (!keep_alive()) {
+                kill(child, SIGTERM);
+                keep_alive = NULL;
+            }
+        ssize_t size = read(ends[0], buffer_reserve(output, PIECE_BYTES), PIECE_BYTES);
+        if (size <= 0) break;
         output->size += (size_t)size;
+    }
     close(ends[0]);
     if (waitpid(child, &status, 0) != child)
         fail("repeat the command", "cannot wait for %s: %s", words[0], strerror(errno));

@@ -62,24 +62,24 @@ static bool may_exist(const char *path) {
     return access(path, F_OK) == 0 || errno == EACCES;
 }
 
-static void choose_source(void) {
+bool target_is_named(const struct invocation *invocation) {
+    store_options(invocation);
     int count = (setting(SETUP) != NULL) + (setting(URL) != NULL) + (setting(SOCKET) != NULL);
     if (count > 1)
         misuse("use only one of --setup, --url and --socket, or of their variables",
                "more than one cluster is named");
-    if (count == 1) return;
+    if (count == 1) return true;
     if (may_exist("hamok-setup")) {
         store(SETUP, "hamok-setup");
-        return;
+        return true;
     }
     for (size_t i = 0; i < COUNT_OF(admin_sockets); i++) {
         if (access(admin_sockets[i], F_OK) != 0) continue;
         fprintf(stderr, "Using the node at %s\n", admin_sockets[i]);
         store(SOCKET, admin_sockets[i]);
-        return;
+        return true;
     }
-    misuse("add --setup DIR or --url URL. For a node on this machine: --url redis://localhost",
-           "no cluster is named, and there is no ./hamok-setup and no accessible admin socket");
+    return false;
 }
 
 /* These three return whether the target uses TLS. */
@@ -136,8 +136,9 @@ static void load_tls(struct target *target) {
 
 const struct target *target_open(const struct invocation *invocation) {
     static struct target target;
-    store_options(invocation);
-    choose_source();
+    if (!target_is_named(invocation))
+        misuse("add --setup DIR or --url URL. For a node on this machine: --url redis://localhost",
+               "no cluster is named, and there is no ./hamok-setup and no accessible admin socket");
     target = (struct target){.setup = setting(SETUP),
                              .socket = setting(SOCKET),
                              .user = setting(USER),

@@ -20,6 +20,8 @@ struct target {
     struct ssl_ctx_st *tls;
 };
 
+/* Whether the options, the environment or this machine's files name a cluster. */
+bool target_is_named(const struct invocation *invocation);
 /* It contacts no server, and ends the program if the settings are wrong. Call it once. */
 const struct target *target_open(const struct invocation *invocation);
 /* How to reach a node. A witness of the set-up has its own password. */

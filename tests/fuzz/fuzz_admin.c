@@ -1,5 +1,7 @@
-/* fuzz_admin.c: the input is a URL, and every reply of a node to `hamok status`. */
+/* fuzz_admin.c: the input is a URL, and every reply of a node to `hamok status`, and what
+ * `hamok restore` reads from hamok-server. */
 #include "src/admin/core/report.h"
+#include "src/admin/core/restore_plan.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -25,6 +27,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     report_json(&view, &verdict, &out);
     for (size_t i = 0; i < out.size; i++)
         CHECK((unsigned char)out.data[i] >= ' ' || out.data[i] == '\n');
+    struct finding obstacle;
+    if (view_leader(&view, 0) != NULL)
+        restore_find_obstacle(&view, view_leader(&view, 0), bytes_of(data, size), &obstacle);
+    restore_next_step(bytes_of(data, size), 7);
+    restore_file_kind("dump.rdb", bytes_of(data, size));
+    CHECK(restore_find_flush(bytes_of(data, size)).text.size <= size);
     buffer_clear(&routes);
     buffer_clear(&out);
     verdict_clear(&verdict);

@@ -71,6 +71,22 @@ class Admin:
         assert done.returncode in (0, -signal.SIGKILL), done
         return done.returncode != 0
 
+    def run_paused(self, request, action, *words):
+        """Stops it before that request, calls `action` with its Popen, and lets it go on. Needs `no_sanitizers`."""
+        environment = {**self.environment, "LD_PRELOAD": build.preload("killed_request"),
+                       "HAMOK_KILLED_REQUEST": str(request), "HAMOK_ONLY_STOPPED": "1"}
+        with subprocess.Popen([PROGRAM, *map(str, self.target + words)], stdin=subprocess.DEVNULL, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, cwd=self.directory, env=environment,
+                              start_new_session=True) as program:
+            try:
+                state = os.waitid(os.P_PID, program.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+                assert state.si_code == os.CLD_STOPPED, program.communicate()
+                action(program)
+            finally:
+                program.send_signal(signal.SIGCONT)
+            output = program.communicate()
+        return subprocess.CompletedProcess(words, program.returncode, *output)
+
     def interruptions(self, *words):
         """Kills it before its first request, then its second, and so on. Yields the number after each killed run."""
         return itertools.takewhile(lambda request: self.run_killed(request, *words), itertools.count(1))

@@ -81,7 +81,6 @@ def daily_operations(site):
 def restore_cluster(site):
     move_aside, put_backup, start = Section(BACKUP, "Restore a cluster").sessions()
     for name in "abc":
-        shutil.rmtree(site.machines[name].system.path("var/lib/hamok.old"), ignore_errors=True)
         site.run(on(name, move_aside))
     site.run(put_backup + start)
 

@@ -1,6 +1,4 @@
 /* backup.c: `hamok backup` runs hamok-backup, which reaches each node through `hamok cli`. */
-#include <stdlib.h>
-
 #include "src/admin/commands.h"
 #include "src/admin/core/text.h"
 #include "src/admin/programs.h"
@@ -19,16 +17,6 @@ static void check_socket(const struct target *target) {
         fail("use --setup or --url", "a backup in cluster mode cannot be made through a socket");
 }
 
-/* REDIS_CLI is split at spaces, so it cannot hold this program's path. */
-static void export_programs(void) {
-    const char *self = program_self(), *name = strrchr(self, '/') + 1, *path = getenv("PATH");
-    setenv("PATH",
-           formatted("%.*s:%s", (int)(name - self), self, path == NULL ? "/usr/bin:/bin" : path),
-           1);
-    setenv("REDIS_CLI", formatted("%s cli", name), 1);
-    setenv("HAMOK_SERVER", program_sibling("hamok-server"), 0);
-}
-
 static int run(const struct invocation *invocation) {
     const char *keep = invocation_option(invocation, "--keep");
     if (keep != NULL && text_number(bytes_of_text(keep)) < 1)
@@ -42,7 +30,7 @@ static int run(const struct invocation *invocation) {
         address = (struct address){.host = "socket"};
     }
     const char *node = formatted("%s", address_text(&address).text);
-    const char *words[7] = {program_sibling("hamok-backup")}, **at = words + 1;
+    const char *words[7] = {program_prepare_backup()}, **at = words + 1;
     if (keep != NULL) {
         *at++ = "--keep";
         *at++ = keep;
@@ -50,7 +38,6 @@ static int run(const struct invocation *invocation) {
     if (invocation_option(invocation, "--merge") != NULL) *at++ = "--merge";
     *at++ = node;
     *at = invocation->arguments[0];
-    export_programs();
     progress("Fetching a backup through %s", target->socket != NULL ? target->socket : node);
     program_replace(words);
 }

@@ -1,5 +1,6 @@
 /* killed_request.c: a preloaded library that kills `hamok` before its request with the number in
- * HAMOK_KILLED_REQUEST. Of a series of requests that only survey, only the first counts. */
+ * HAMOK_KILLED_REQUEST. Of a series of requests that only survey, only the first counts. With
+ * HAMOK_ONLY_STOPPED, it gets SIGSTOP instead. */
 #include <dlfcn.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -27,7 +28,8 @@ int redisFormatCommandArgv(char **request, int count, const char **words, const 
         is(words[0], sizes[0], "AUTH") || is(words[0], sizes[0], "INFO") ||
         (count > 1 && (is(words[1], sizes[1], "STATUS") || is(words[1], sizes[1], "NODES") ||
                        is(words[1], sizes[1], "GET")));
-    if (!(is_survey && was_survey) && --remaining == 0) raise(SIGKILL);
+    if (!(is_survey && was_survey) && --remaining == 0)
+        raise(getenv("HAMOK_ONLY_STOPPED") == NULL ? SIGKILL : SIGSTOP);
     was_survey = is_survey;
     __typeof__(redisFormatCommandArgv) *real = dlsym(RTLD_NEXT, "redisFormatCommandArgv");
     return real(request, count, words, sizes);

@@ -1,0 +1,254 @@
+"""hamok restore on real nodes."""
+import contextlib
+import gzip
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import threading
+import time
+
+import pytest
+
+from harness import build, nodes, scope, web
+from harness.admin import PROGRAM, Admin, SetUp
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.memory_limits import limited
+from harness.nodes import RedisServer
+from harness.waits import await_fact
+
+KEYS = 1500
+BEGIN, FIRST_PIECE, SECOND_PIECE = 4, 6, 7  # the numbers of these requests
+
+
+def dump_of_redis(script, *arguments):
+    path = pathlib.Path(scope.directory(), "dump.rdb")
+    with RedisServer() as redis, Connection(redis) as client:
+        client.do("EVAL", script, 0, *arguments)
+        client.ask("SAVE")
+        shutil.copy(os.path.join(redis.directory, "dump.rdb"), path)
+    return path
+
+
+@pytest.fixture(scope="module", name="dump")
+def three_pieces():
+    return dump_of_redis(f"for i = 1, {KEYS} do redis.call('set', i, ARGV[1]) end", os.urandom(800))
+
+
+@pytest.fixture(name="node")
+def single_node():
+    with web.cluster(build.SERVER, 1, ["--raft-history", "1h", "--admin-socket", "yes"]) as (node,):
+        node.do("SET", "old", 1)
+        yield node
+
+
+def expect_run(done, status, *parts):
+    check(done.returncode == status and all(part in done.stdout + done.stderr for part in parts), (parts, done))
+    return done
+
+
+def safety_backups(admin):
+    return sorted(pathlib.Path(admin.directory).glob("hamok-restore/backup-*Z-*/dump.rdb"))
+
+
+def await_state(node, state):
+    await_fact(lambda: f"restore_state:{state}".encode() in node.ask("INFO persistence"), f"the state is {state}")
+
+
+@contextlib.contextmanager
+def reading(node):
+    """Checks that DBSIZE counts only the old key or all new keys."""
+    seen, stop = set(), threading.Event()
+
+    def read():
+        with Connection(node) as client:
+            while not stop.wait(0.005):
+                seen.add(client.ask("DBSIZE"))
+    thread = threading.Thread(target=read)
+    thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        thread.join()
+    check(seen and all(reply in (1, KEYS) or str(reply).startswith("-") for reply in seen), seen)
+
+
+@pytest.mark.smoke
+def test_restore_and_undo(node, dump):
+    admin = Admin.of([node])
+    expect_run(admin.run("restore", dump), 1, f"has {KEYS} keys", "--yes")
+    expect(os.listdir(admin.directory), [], "the files after a refusal")
+    expect_run(admin.run("restore", "-", "--yes", stdin=dump.read_bytes()), 0, "To undo it")
+    (safety,) = safety_backups(admin)
+    expect((node.do("DBSIZE"), safety.stat().st_mode & 0o777, len(os.listdir(safety.parents[1]))), (KEYS, 0o600, 1),
+           "the keys, the safety backup's mode, and the files that are left")
+    local = Admin("--socket", node.directory + "/admin.sock")
+    expect_run(local.run("restore", safety.parent, "--yes"), 0, "has 1 keys")
+    expect(node.do("KEYS", "*"), ["old"], "the earlier data")
+
+
+def test_refusals(node, dump):
+    admin, data = Admin.of([node]), dump.read_bytes()
+    for name, content, argument, text in (
+            ("cut.rdb", data[:-20], "cut.rdb", "truncated"), ("a.gz", gzip.compress(b"REDIS"), "a.gz", "zcat"),
+            ("log", b"*1\r\n$5\r\nMULTI\r\n", "log", "redis-cli --rdb"), ("x", b"", "y", "No such file"),
+            ("redis/appendonlydir/x", b"", "redis", "has an AOF"), ("shards/shard-0.rdb", b"", "shards", "--merge"),
+            ("all/backup-1T2Z-3/dump.rdb", data, "all", "hamok restore all/backup-1T2Z-3"), ("x", b"", "-", "empty")):
+        path = pathlib.Path(admin.directory, name)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(content)
+        expect_run(admin.run("restore", argument, "--yes"), 1, text)
+    expect_run(admin.run("restore", dump, "--yes", "--safety-dir", "x"), 1, "--safety-dir")
+    expect_run(admin.run("restore", dump, "--before-flush"), 2, "either a file")
+    expect_run(admin.run("restore", "--before-flush", "--yes"), 1, "has no FLUSHALL")
+    for rule, text in (("-flushall", "NOPERM"), ("-sync", "safety backup has failed")):
+        node.do("ACL", "SETUSER", "ann", "on", "nopass", "~*", "+@all", rule)
+        expect_run(admin.run("restore", dump, "--yes", "--user", "ann"), 1, text, "nothing was changed")
+    expect([node.do("INCR", "old"), safety_backups(admin)], [2, []], "the data and the safety backups")
+    with RedisServer() as redis:
+        node.do("FLUSHALL")
+        expect(node.do("REPLICAOF", *redis.address), "+OK", "REPLICAOF")
+        expect_run(admin.run("restore", dump, "--yes"), 1, "follows a Redis")
+
+
+def test_cluster_mode_is_refused(dump):
+    with nodes.Cluster(build.SERVER, 1, ["--cluster-enabled", "yes"]) as members:
+        expect_run(Admin.of(members).run("restore", dump, "--yes"), 1, "cluster mode")
+
+
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+def test_killed_before_each_request(node, dump):
+    admin, rounds = Admin.of([node]), 0
+    with reading(node):
+        for rounds in admin.interruptions("restore", dump, "--yes"):
+            expect_run(admin.run("restore", dump, "--yes"), 0)
+            expect(node.do("DBSIZE"), KEYS, f"the keys after a kill before request {rounds}")
+            check(f"round {rounds - 1}.".encode() in safety_backups(admin)[-1].read_bytes() or rounds == 1,
+                  "the newest safety backup has the earlier data")
+            node.do("EVAL", "redis.call('flushall') redis.call('set', 'old', ARGV[1])", 0, f"round {rounds}.")
+    expect((rounds, node.do("DBSIZE")), (SECOND_PIECE + 1, KEYS), "the requests, and the uninterrupted run")
+
+
+@pytest.mark.no_sanitizers
+def test_ctrl_c(node, dump):
+    admin = Admin.of([node])
+
+    def interrupt(request, state):
+        def press(program):
+            await_state(node, state)
+            program.send_signal(signal.SIGINT)
+        return admin.run_paused(request, press, "restore", dump, "--yes")
+    expect_run(interrupt(BEGIN, "none"), -signal.SIGINT, "nothing was changed")
+    done = interrupt(SECOND_PIECE, "loading")
+    (safety,) = safety_backups(admin)
+    expect_run(done, -signal.SIGINT, f"-LOADING until you run: hamok restore {dump}", safety.parent.name)
+    await_state(node, "incomplete")
+    expect_run(admin.run("status"), 2, "has not finished", "Next: run: hamok restore FILE")
+    await_fact(lambda: web.status(node)["health"].get("command") == "hamok restore FILE", "the page names it too")
+    check("source" not in web.status(node), "the page shows no followed Redis")
+    expect_run(admin.run("restore", safety, "--yes"), 0)
+    expect([node.do("KEYS", "*"), safety_backups(admin)], [["old"], [safety]], "the data and the safety backups")
+
+
+def test_slow_safety_backup(node, dump):
+    admin = Admin.of([node])
+    slow = pathlib.Path(admin.directory, "redis-cli")
+    slow.write_text(f'#!/bin/sh\ncase "$*" in *--rdb*) sleep 3 ;; esac\nexec {shutil.which("redis-cli")} "$@"\n',
+                    encoding="utf-8")
+    slow.chmod(0o755)
+    node.do("CONFIG", "SET", "repl-timeout", 2)
+    expect_run(admin.run("restore", dump, "--yes", PATH=f"{admin.directory}:{os.environ['PATH']}"), 0)
+    expect(len(safety_backups(admin)), 1, "the attempts")
+
+
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+@pytest.mark.parametrize("request_number", [FIRST_PIECE - 1, FIRST_PIECE, SECOND_PIECE])
+def test_leader_is_killed(dump, request_number):
+    with nodes.Cluster(build.SERVER, 3, nodes.CALM) as members:
+        leader, follower = members.leader(), members.follower()
+        leader.do("SET", "old", 1)
+
+        def kill(_):
+            await_state(follower, "loading" if request_number == SECOND_PIECE else "paused")
+            leader.kill()
+        admin = Admin.of([leader])
+        with reading(follower):
+            expect_run(admin.run_paused(request_number, kill, "restore", dump, "--yes"), 0, "Starting again")
+        expect(follower.do("DBSIZE"), KEYS, "the keys")
+        expect({b"\3old" in path.read_bytes() for path in safety_backups(admin)}, {True}, "the safety backups")
+
+
+@pytest.mark.no_sanitizers
+def test_file_is_corrupted_after_its_check(node, dump):
+    admin, data = Admin.of([node]), dump.read_bytes()
+    path = pathlib.Path(shutil.copy(dump, admin.directory))
+    with reading(node):
+        done = admin.run_paused(BEGIN, lambda _: path.write_bytes(data[:-1] + bytes([data[-1] ^ 1])),
+                                "restore", path, "--yes")
+    expect_run(done, 1, "the earlier data is back", "checksum")
+    expect([node.do("KEYS", "*"), node.do("INCR", "old")], [["old"], 2], "the data")
+
+
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+@pytest.mark.parametrize("megabytes, text", [(100, "of memory, and 127.0.0.1 has 64 MB"), (45, "earlier data is back")])
+def test_oversized_file(megabytes, text):
+    path = dump_of_redis(f"for i = 1, {megabytes * 8} do redis.call('setrange', i, 130000, 'x') end")
+    with limited("rlimit", [64]) as (node,):
+        node.do("SET", "old", 1)
+        expect_run(Admin.of([node]).run("restore", path, "--yes"), 1, text)
+        expect([node.do("KEYS", "*"), node.do("INCR", "old")], [["old"], 2], "the data")
+
+
+def test_history(node):
+    admin = Admin.of([node])
+    moment = time.time() + 0.2  # The cluster's clock may be 100 ms off.
+    await_fact(lambda: time.time() > moment + 0.2, "the moment has passed")
+    for command in ("SET later 1", "FLUSHALL", "FLUSHALL", "SET after 1"):
+        node.do(*command.split())
+    for text in ("FLUSHALL removed 2 keys", "A restore came after it"):
+        expect_run(admin.run("restore", "--before-flush", "--yes"), 0, text)
+        expect(sorted(node.do("KEYS", "*")), ["later", "old"], "the keys before the flush")
+    expect_run(admin.run("restore", "--until", f"{moment:.3f}", "--yes"), 0)
+    expect(node.do("KEYS", "*"), ["old"], "the keys at that time")
+    huge = pathlib.Path(admin.directory, "snapshot.rdb")
+    huge.touch()
+    os.truncate(huge, 1 << 42)
+    expect_run(admin.run("restore", "--before-flush", "--data-dir", admin.directory), 1, "MB are free")
+
+
+def mount(*arguments):
+    subprocess.run(["mount", *arguments], check=True)
+
+
+@pytest.mark.isolated
+def test_undo_on_a_setup():
+    """With TLS and a witness. A shell in an empty directory stands for ssh, on a private /var/lib and /data."""
+    setup = SetUp("a.example", "b.example", "--witness", "c.example")
+    for path in filter(os.path.isdir, ("/var/lib", "/data")):
+        mount("-t", "tmpfs", "tmpfs", path)
+    os.mkdir("/var/lib/hamok")
+    data = {host: os.path.dirname(node.command[1]) + "/data" for host, node in setup.nodes.items()}
+    mount("--bind", data["a.example"], "/var/lib/hamok")
+    for command in ("SET old 1", "FLUSHALL", "DBSIZE"):
+        setup.run("cli", "-h", "a.example", *command.split())
+
+    def shell(command, directory):
+        ssh = f'ssh() {{ shift; cd {scope.directory()}; "$@"; }}; '
+        return subprocess.run(["bash", "-c", ssh + command], cwd=directory, capture_output=True, text=True, check=False,
+                              env={**setup.environment, "PATH": f"{os.path.dirname(PROGRAM)}:{os.environ['PATH']}"})
+    refusal = expect_run(shell("hamok restore --before-flush", scope.directory()), 1, "no set-up directory")
+    pipe = re.search("run: (ssh .*)", refusal.stderr)[1]
+    expect_run(shell(pipe + " --yes", os.path.dirname(setup.path)), 0, "removed 1 keys", "default, admin, app")
+    expect(setup.run("cli", "-h", "b.example", "GET", "old").stdout, "1\n", "the data")
+    setup.await_health("healthy")
+    for path in data.values():
+        mount("-t", "tmpfs", "tmpfs", path)
+        pathlib.Path(path, "node").write_text("cluster 0123\n", encoding="utf-8")
+    expect_run(setup.run("restore", "--until", "17"), 1, ".example hamok restore --until 17 --stdout | hamok restore -")

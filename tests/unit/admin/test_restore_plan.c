@@ -1,0 +1,123 @@
+/* test_restore_plan.c: the decisions of `hamok restore`. */
+#include <criterion/criterion.h>
+
+#include "src/admin/core/restore_plan.h"
+#include "src/admin/core/text.h"
+
+/* Lines that replace those of the leader a and the witness b. An empty text: no obstacle. */
+static const struct {
+    const char *a, *b, *facts, *text;
+} obstacle_cases[] = {
+    {"", "", "", ""},
+    {"cluster_enabled:1", "", "", "cluster mode"},
+    {"source_state:streaming", "", "", "follows a Redis"},
+    {"source_state:none\nrestore_state:incomplete", "", "one_shard: no", ""},
+    {"", "hamok_version:0.23.0", "", "b runs a version before"},
+    {"", "", "one_shard: yes", "only one shard"},
+    {"", "total_system_memory:1", "memory_bytes: 1000", ""},
+    {"", "", "memory_bytes: 1001", "of memory, and a has"},
+    {"raft_memory_limit_bytes:0", "", "memory_bytes: 1001", ""},
+    {"", "disk_free_bytes:200", "bytes: 100", ""},
+    {"", "disk_free_bytes:199", "bytes: 100", "of disk space, and b has"},
+    {"disk_free_bytes:0\nraft_history_bytes:150\nraft_log_bytes:50", "", "bytes: 100", ""},
+    {"disk_free_bytes:200\nsnapshot_bytes:201", "", "bytes: 1", "of disk space, and a has"},
+};
+
+static void add_answer(struct view *view, int id, const char *lines) {
+    struct answer *answer = view_add_answer(view, &(struct address){{(char)('a' + id - 1)}, 1});
+    answer->failure = FAILURE_NONE;
+    buffer_append_format(&answer->info,
+                         "hamok_version:0.24.0\nraft_node_id:%d\nraft_role:%s\nraft_num_nodes:2\n"
+                         "raft_node1:id=1,addr=a,port=1\nraft_node2:id=2,addr=b,port=1\n"
+                         "raft_memory_limit_node:1\nraft_memory_limit_bytes:1000\n%s",
+                         id, id == 1 ? "leader" : "follower\nraft_node_role:witness", lines);
+}
+
+Test(restore_plan, refuses_only_what_cannot_work) {
+    for (size_t i = 0; i < COUNT_OF(obstacle_cases); i++) {
+        struct view view = {0};
+        add_answer(&view, 1, obstacle_cases[i].a);
+        add_answer(&view, 2, obstacle_cases[i].b);
+        view_build(&view, 0);
+        struct finding obstacle = {0};
+        bool is_refused = restore_find_obstacle(&view, view_leader(&view, 0),
+                                                bytes_of_text(obstacle_cases[i].facts), &obstacle);
+        cr_expect(is_refused == (obstacle_cases[i].text[0] != '\0') &&
+                      strstr(obstacle.text, obstacle_cases[i].text) != NULL,
+                  "case %zu: %s", i, obstacle.text);
+        view_clear(&view);
+    }
+}
+
+/* The leader's latest restore has the ID 7. */
+static const struct {
+    const char *result;
+    int64_t id;
+    enum restore_step step;
+} step_cases[] = {
+    {"completed", 0, RESTORE_STEP_BEGIN},     {"failed", 0, RESTORE_STEP_BEGIN},
+    {"running", 0, RESTORE_STEP_WAIT},        {"running", 7, RESTORE_STEP_WAIT},
+    {"completed", 7, RESTORE_STEP_DONE},      {"interrupted", 7, RESTORE_STEP_BEGIN},
+    {"failed", 7, RESTORE_STEP_REJECTED},     {"cancelled", 7, RESTORE_STEP_OVERRULED},
+    {"discarded", 7, RESTORE_STEP_OVERRULED}, {"completed", 6, RESTORE_STEP_OVERRULED},
+    {"running", 6, RESTORE_STEP_OVERRULED},   {"completed", 8, RESTORE_STEP_BEGIN},
+};
+
+Test(restore_plan, derives_the_step_from_the_outcome) {
+    for (size_t i = 0; i < COUNT_OF(step_cases); i++) {
+        struct buffer info = {0};
+        buffer_append_format(&info, "restore_id:7\r\nrestore_result:%s\r\n", step_cases[i].result);
+        cr_expect_eq(restore_next_step(buffer_bytes(&info), step_cases[i].id), step_cases[i].step,
+                     "case %zu", i);
+        buffer_clear(&info);
+    }
+}
+
+static const struct {
+    const char *path, *head;
+    enum file_kind kind;
+} kind_cases[] = {
+    {"dump.rdb", "REDIS001", FILE_OTHER},
+    {"my.aof/dump", "VALKEY08", FILE_OTHER},
+    {"empty", "", FILE_OTHER},
+    {"appendonly.aof", "REDIS000", FILE_AOF},
+    {"appendonly.aof.1.base.rdb", "REDIS001", FILE_AOF},
+    {"appendonly.aof.manifest", "file app", FILE_AOF},
+    {"input", "*2\r\n$6\r\n", FILE_AOF},
+    {"dump.rdb", "\x1f\x8b\x08", FILE_COMPRESSED},
+    {"dump.xz", "\3757zXZ", FILE_COMPRESSED},
+};
+
+Test(restore_plan, recognizes_other_formats) {
+    for (size_t i = 0; i < COUNT_OF(kind_cases); i++)
+        cr_expect_eq(restore_file_kind(kind_cases[i].path, bytes_of_text(kind_cases[i].head)),
+                     kind_cases[i].kind, "case %zu", i);
+}
+
+#define FLUSH "T  --before 5:1  FLUSHALL removed 20 keys (user default)\n"
+#define RESTORE "T  --before 8:0  a restore removed 3 keys\n"
+
+static const struct {
+    const char *list, *position;
+    size_t count;
+    bool was_restored;
+} flush_cases[] = {
+    {"T  --until-index 0  the history begins\nThe history has no FLUSHALL\n", "", 0},
+    {FLUSH, "5:1", 1},
+    {FLUSH RESTORE, "5:1", 1, true},
+    {RESTORE FLUSH, "5:1", 1},
+    {FLUSH "T  --before 6:0  FLUSHALL removed 0 keys (user default)\n", "5:1", 1},
+    {FLUSH "T  --before 6:0  FLUSHDB of database 0 removed 10 keys (user a)\n", "6:0", 2},
+    {FLUSH "T  --before 6:0  SWAPDB 0 1 (user FLUSHALL)\n", "5:1", 1},
+    {FLUSH "T  --before 6:0  a full sync from a Redis removed 1 keys\n", "5:1", 1},
+};
+
+Test(restore_plan, picks_the_last_flush_that_removed_keys) {
+    for (size_t i = 0; i < COUNT_OF(flush_cases); i++) {
+        struct flush flush = restore_find_flush(bytes_of_text(flush_cases[i].list));
+        cr_expect(text_is(flush.position, flush_cases[i].position) &&
+                      flush.count == flush_cases[i].count &&
+                      flush.was_restored == flush_cases[i].was_restored,
+                  "case %zu", i);
+    }
+}

@@ -38,6 +38,7 @@ import newer
 import operations
 import peers
 import replicated
+import restoring
 import scraping
 import scripting
 import search
@@ -269,6 +270,7 @@ PARTS = {
     "snapshot": operations.measure_snapshot,
     "stream": streaming.measure_stream,
     "restart": operations.measure_restart,
+    "restore": restoring.measure_restore,
     "following": following.measure_following,
     "full-sync": following.measure_full_sync,
     "waiting": waiting.measure_waiting,
@@ -433,6 +435,8 @@ def parse_options(arguments):
                         help="how many leaders to kill")
     parser.add_argument("--megabytes", type=positive(int), default=witness.MEGABYTES,
                         help="witness, fragmentation (at most 200): the size of the data whose memory is measured")
+    parser.add_argument("--restore-megabytes", type=positive(int), default=restoring.MEGABYTES,
+                        help="restore: the size of the file")
     parser.add_argument("--elements", type=int, default=growth.SIZES[-1],
                         help="growth, slot-index: how far the data grows")
     parser.add_argument("--plot", metavar="FILE", help="draw what growth costs there, as an SVG")
@@ -460,6 +464,7 @@ def parse_options(arguments):
         options.only, options.pipelines = ["SET", "GET"], [1, 16]
         options.pairs, options.failovers = 2, 3
         options.megabytes = min(options.megabytes, 100)
+        options.restore_megabytes = min(options.restore_megabytes, 100)
     return options
 
 

@@ -202,6 +202,9 @@
         "With 0, this node leads only while no other can. Other values are only shown, in INFO "   \
         "and on the Sentinel ports. A Redis Sentinel reads it while the cluster has a complete "   \
         "copy of its source, and never promotes a node with 0.")                                   \
+    DIRECTIVE(REPLICA_ANNOUNCED,                                                                   \
+        "With no, the Redis Sentinels of the source neither promote this node nor name it to "     \
+        "their clients. It has no effect on elections or on Hamok's Sentinel ports.")              \
     SECTION("TLS")                                                                                 \
     DIRECTIVE(TLS_PORT,                                                                            \
         "The TCP port for TLS clients, or 0 for none. If port is 0, the peer port is this port + " \

@@ -335,8 +335,7 @@
       CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                                         \
     X(REPLICA_PRIORITY, "replica-priority", "slave-priority", "100",                               \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
-    X(REPLICA_ANNOUNCED, "replica-announced", NULL, "yes",                                         \
-      CONFIG_MUTABLE | CONFIG_RESTRICTS, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                   \
+    X(REPLICA_ANNOUNCED, "replica-announced", NULL, "yes", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)    \
     X(REPLICA_ANNOUNCE_IP, "replica-announce-ip", "slave-announce-ip", "",                         \
       CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)                                                       \
     X(REPLICA_ANNOUNCE_PORT, "replica-announce-port", "slave-announce-port", "0",                  \

@@ -950,6 +950,9 @@ static void print_source_state(const struct info_facts *facts, struct buffer *ou
 static void print_source_error(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(out, "%s", source_error(facts->server));
 }
+static void print_last_source(const struct info_facts *facts, struct buffer *out) {
+    source_print_last_address(facts->server, out);
+}
 static void print_source_lag(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(out, "%lld", (long long)source_current_lag_bytes(facts->server->replica));
 }
@@ -984,6 +987,7 @@ static const struct info_field replication_fields[] = {
     TEXT("source_state", print_source_state),
     TEXT("source_error", print_source_error),
     TEXT("source_lag_bytes", print_source_lag),
+    TEXT("last_source", print_last_source),
     NUMBER("flush_refused", flush_refused),
     TEXT("master_failover_state", print_failover_state),
     TEXT("master_replid", print_replication_id),

@@ -42,12 +42,14 @@ void source_info_print(const struct server *server, struct buffer *out) {
         buffer_append_format(out, "master_link_down_since_seconds:%" PRId64 "\r\n",
                              seconds_since(server, down_ms));
     /* A Sentinel never promotes a replica of priority 0. */
-    int64_t priority =
-        source->phase == SOURCE_STREAMING ? CONFIG_NUMBER(&server->config, REPLICA_PRIORITY) : 0;
+    bool is_announced = CONFIG_IS_ON(&server->config, REPLICA_ANNOUNCED);
+    int64_t priority = is_announced && source->phase == SOURCE_STREAMING
+                           ? CONFIG_NUMBER(&server->config, REPLICA_PRIORITY)
+                           : 0;
     buffer_append_format(out,
                          "slave_priority:%" PRId64 "\r\nslave_read_only:1\r\n"
-                         "replica_announced:1\r\nconnected_slaves:0\r\n",
-                         priority);
+                         "replica_announced:%d\r\nconnected_slaves:0\r\n",
+                         priority, is_announced);
 }
 
 void source_info_reply_role(const struct server *server, struct reply *reply) {

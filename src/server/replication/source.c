@@ -14,6 +14,7 @@ struct source_driver {
     struct source_link *link;
     struct source_socket *sockets[SOURCE_CHANNELS];
     struct source_state logged; /* as of the last line in the server log */
+    struct source_state last;   /* the latest of those that had a source */
     bool has_logged_stuck_failover;
     struct restore_state logged_restore;
 };
@@ -92,8 +93,8 @@ static void log_failover_obstacle(const struct server *server, const struct sour
     const char *obstacle = failover_obstacle(server);
     if (obstacle == NULL) return;
     log_line(&server->log, LOG_LEVEL_WARNING,
-             "Source %s:%u: its FAILOVER can stop all writes unless it can log in here: %s. Or cut "
-             "over without FAILOVER",
+             "Source %s:%u: its FAILOVER can stop all writes unless it can log in here: %s. Or use "
+             "hamok cut-over, which needs no such login",
              source->host, source->port, obstacle);
 }
 
@@ -134,6 +135,7 @@ static void log_changes(struct server *server) {
                  source->host, source->port, source->offset);
     if (is_new_phase && source->phase == SOURCE_STREAMING) log_failover_obstacle(server, source);
     *logged = *source;
+    if (source_is_followed(source)) server->source->last = *source;
 }
 
 static void log_restore(struct server *server) {
@@ -203,8 +205,15 @@ uint64_t source_deadline_us(const struct server *server) {
 const char *source_error(const struct server *server) {
     if (!source_link_sees_stuck_failover(server->source->link)) return server_source(server)->error;
     return "the source's FAILOVER is stuck, and neither side accepts writes: run FAILOVER ABORT on "
-           "the source, or correct its masteruser, masterauth and tls-replication. Its log has the "
-           "reason";
+           "the source and then hamok cut-over, or correct its masteruser, masterauth and "
+           "tls-replication. Its log has the reason";
+}
+
+void source_print_last_address(const struct server *server, struct buffer *out) {
+    const struct source_state *last = &server->source->last;
+    if (!source_is_followed(last)) return;
+    buffer_append_format(out, strchr(last->host, ':') ? "[%s]:%u" : "%s:%u", last->host,
+                         last->port);
 }
 
 void source_run_restore(struct server *server, struct command_call *call) {

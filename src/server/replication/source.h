@@ -21,6 +21,9 @@ static inline const struct source_state *server_source(const struct server *serv
 
 /* INFO's source_error: the replicated error, or a fault that only the leader sees. */
 const char *source_error(const struct server *server);
+/* The latest source that this process has seen, if any. With it, a repeated `hamok cut-over` finds
+ * Redis after the promotion. */
+void source_print_last_address(const struct server *server, struct buffer *out);
 
 /* RAFT RESTORE */
 void source_run_restore(struct server *server, struct command_call *call);

@@ -438,7 +438,8 @@ def test_warning_before_a_failover(directory, arguments, advice):
         node.process.terminate()
         node.process.wait(PATIENCE_SECONDS)
         warnings = [line for line in node.log().splitlines() if "FAILOVER" in line]
-        check(len(warnings) == 1 and advice in warnings[0] if advice else not warnings, f"warnings: {warnings}")
+        check(len(warnings) == 1 and advice in warnings[0] and "hamok cut-over" in warnings[0] if advice
+              else not warnings, f"warnings: {warnings}")
 
 
 @pytest.mark.parametrize("way_out", ["FAILOVER ABORT", "CONFIG SET masterauth right"])

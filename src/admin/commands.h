@@ -15,6 +15,8 @@
     X(set) \
     X(password) \
     X(rotate_secret) \
+    X(follow) \
+    X(cut_over) \
     X(help)
 /* clang-format on */
 

@@ -1,4 +1,4 @@
 executable('tests', [
-    'test_members.c', 'test_restore_plan.c', 'test_settings.c', 'test_shell.c', 'test_verdict.c',
+    'test_copy.c', 'test_members.c', 'test_restore_plan.c', 'test_settings.c', 'test_shell.c', 'test_verdict.c',
   ],
   dependencies: [criterion, admin], override_options: quickly)

@@ -1,0 +1,308 @@
+/* cut_over.c: `hamok cut-over` makes the cluster the master in place of the Redis that it follows.
+ * docs/internals/psync.md explains why it loses no write. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "src/admin/commands.h"
+#include "src/admin/core/text.h"
+#include "src/admin/move.h"
+#include "src/admin/terminal.h"
+
+enum { REPLICAS_MAX = 64, CATCH_UP_SECONDS = 10, PROMOTIONS_MAX = 5 };
+
+/* What an exit must do about the fence. */
+static enum { FENCE_IGNORED, FENCE_LIFTED, FENCE_KEPT } at_exit;
+static struct move *move;
+static struct remote replicas[REPLICAS_MAX];
+static struct remote *servers[1 + REPLICAS_MAX]; /* Redis, and the replicas that can be fenced */
+static size_t server_count;
+static const char *reopen_command;
+
+static bool is_following(void) {
+    return copy_state(move->node->info, move->redis.info) != COPY_NONE;
+}
+
+/* --- The fence -------------------------------------------------------------------------------- */
+
+static bool set_fence(struct remote *server, bool is_on) {
+    int64_t minimum = remote_min_replicas(server);
+    const char *value = formatted("%lld", (long long)(minimum % FENCE + (is_on ? FENCE : 0)));
+    return minimum >= 0 &&
+           remote_call(server, WORDS("CONFIG", "SET", "min-replicas-to-write", value)) != NULL;
+}
+
+static bool store_fence(struct remote *server) {
+    return remote_call(server, WORDS("CONFIG", "REWRITE")) != NULL;
+}
+
+/* If Redis has lost its data, new writes there would conflict with the only copy. */
+static void leave(void) {
+    if (at_exit == FENCE_IGNORED) return;
+    enum copy_state state = copy_state(move->node->info, move->redis.info);
+    bool lifts = at_exit == FENCE_LIFTED && state != COPY_ONLY && state != COPY_NONE;
+    for (size_t i = 0; i < (lifts ? server_count : 1); i++) {
+        const char *name = remote_name(servers[i]);
+        if (!lifts || !set_fence(servers[i], false)) {
+            fprintf(stderr,
+                    "%s may refuse writes. Repeat hamok cut-over. Or, if hamok status shows that "
+                    "the cluster still follows, send that Redis %s and CONFIG REWRITE.\n",
+                    name, i == 0 ? reopen_command : "its former min-replicas-to-write");
+            continue;
+        }
+        store_fence(servers[i]);
+        remote_call(servers[i], WORDS("CLIENT", "UNPAUSE"));
+        if (i == 0) fprintf(stderr, "Nothing was cut over, and %s accepts writes.\n", name);
+    }
+}
+
+/* Returns the addresses that cannot be fenced, unless that is only the cluster's own. */
+static const char *find_servers(void) {
+    const char *others = "";
+    size_t count = 0, other_count = 0;
+    servers[server_count++] = &move->redis;
+    if (is_following() && text_is(text_field(move->node->info, "master_link_status"), "up") &&
+        text_is(text_field(move->redis.info, "connected_slaves"), "1"))
+        return NULL;
+    for (size_t i = 0; i < server_count; i++) {
+        struct bytes info = servers[i]->info, line;
+        while (count < REPLICAS_MAX && text_next_numbered(&info, "slave", &line)) {
+            struct remote *replica = &replicas[count++];
+            replica->endpoint = move->redis.endpoint;
+            if (!answer_line_address(line, &replica->endpoint.address)) continue;
+            if (remote_refresh(replica) && text_field(replica->info, "hamok_version").size == 0 &&
+                text_is(text_field(replica->info, "role"), "slave") &&
+                remote_fence_obstacle(replica) == NULL) {
+                servers[server_count++] = replica;
+            } else {
+                others = formatted("%s %s", others, remote_name(replica));
+                other_count++;
+            }
+        }
+    }
+    return other_count > 1 ? others : NULL;
+}
+
+static void check_no_sentinel(struct remote *server) {
+    const char *hosts = remote_sentinels(server);
+    if (hosts == NULL || hosts[0] == '\0') return;
+    fail("give your clients Hamok's Sentinel ports. Then run `systemctl disable --now "
+         "redis-sentinel` on those hosts, or send each Sentinel SENTINEL REMOVE NAME",
+         "%s is still monitored by the Sentinels on%s", remote_name(server), hosts);
+}
+
+/* A server that is down has acknowledged nothing, but may come back without the fence. */
+static void check_fence(struct remote *server, bool may_be_down) {
+    int64_t minimum = remote_min_replicas(server);
+    if (minimum < 0 && may_be_down) return;
+    if (minimum < FENCE)
+        fail("repeat the command", "%s: %s", remote_name(server),
+             minimum < 0 ? server->error : "it has restarted, or its fence was removed");
+    check_no_sentinel(server);
+}
+
+static void check_master(void) {
+    struct obstacle obstacle = copy_source_obstacle(move->redis.info);
+    if (obstacle.cause != NULL)
+        fail(obstacle.next, "%s %s", remote_name(&move->redis), obstacle.cause);
+}
+
+/* The pause only hides a failed attempt from the applications. */
+static void stop_writes(void) {
+    bool is_stored[COUNT_OF(servers)] = {0};
+    progress("Stopping the writes on %s. If this is interrupted, repeat the command. If the "
+             "cluster is lost meanwhile, send Redis: %s",
+             remote_name(&move->redis), reopen_command);
+    if (at_exit == FENCE_IGNORED) at_exit = FENCE_LIFTED;
+    remote_call(&move->redis, WORDS("CLIENT", "PAUSE", "15000", "WRITE"));
+    for (size_t i = 0; i < server_count; i++) {
+        if (!set_fence(servers[i], true))
+            fail("repeat the command", "%s: %s", remote_name(servers[i]), servers[i]->error);
+        is_stored[i] = store_fence(servers[i]);
+        if (!is_stored[i])
+            progress("Note: do not restart %s, because it would accept writes again (%s)",
+                     remote_name(servers[i]), servers[i]->error);
+        check_fence(servers[i], false);
+    }
+    move_await_copy(move, CATCH_UP_SECONDS);
+    check_master();
+    for (size_t i = 0; i < server_count; i++)
+        check_fence(servers[i], is_stored[i]);
+}
+
+/* --- The steps -------------------------------------------------------------------------------- */
+
+/* An earlier run may have sent REPLICAOF NO ONE, which a node without a leader could still hold. */
+static void adopt_fence(void) {
+    at_exit = FENCE_KEPT;
+    size_t missing = 0;
+    for (size_t i = 0; i < move->view.node_count; i++)
+        missing += !move->view.nodes[i].is_witness;
+    for (size_t i = 0; i < move->node_count; i++)
+        missing -= remote_call(&move->nodes[i], WORDS("RAFT", "BARRIER", "1000")) != NULL;
+    if (move_observe(move) != COPY_NONE && missing == 0) at_exit = FENCE_LIFTED;
+}
+
+static void prepare(void) {
+    struct remote *redis = &move->redis;
+    if (!remote_refresh(redis))
+        fail(redis->failure >= FAILURE_TLS
+                 ? remote_advice(redis)
+                 : "start it and repeat the command, or after a failover run hamok follow. If it "
+                   "is lost, accept what has arrived with: hamok cli REPLICAOF NO ONE",
+             "cannot ask %s for its last writes: %s", remote_name(redis), redis->error);
+    const char *unfenced = find_servers();
+    int64_t minimum = remote_min_replicas(redis);
+    reopen_command = formatted("CONFIG SET min-replicas-to-write %lld", (long long)minimum % FENCE);
+    if (minimum >= FENCE) adopt_fence();
+    check_master();
+    const char *obstacle = remote_fence_obstacle(redis);
+    if (obstacle != NULL)
+        fail("correct that, or " UNFENCED_CUT_OVER, "cannot stop the writes of %s: %s",
+             remote_name(redis), obstacle);
+    for (size_t i = 0; i < server_count; i++)
+        check_no_sentinel(servers[i]);
+    if (unfenced != NULL)
+        progress("Note: do not promote these replicas, which cannot be fenced. One is Hamok:%s",
+                 unfenced);
+    move_await_copy(move, CATCH_UP_SECONDS);
+}
+
+/* Never with FORCE. A request without a clear refusal may still take effect. */
+static void promote(void) {
+    enum copy_state state = move_observe(move);
+    const char *error = "Redis has changed";
+    for (int attempt = 0; state == COPY_COMPLETE && attempt < PROMOTIONS_MAX; attempt++) {
+        bool may_lift = at_exit == FENCE_LIFTED;
+        at_exit = FENCE_KEPT;
+        if (remote_call(move->node, WORDS("REPLICAOF", "NO", "ONE")) == NULL) {
+            error = move->node->error;
+            if (may_lift && move->node->failure >= FAILURE_PERMISSION) at_exit = FENCE_LIFTED;
+        }
+        state = move_observe(move);
+    }
+    if (state == COPY_STOPPED) at_exit = FENCE_LIFTED;
+    if (state >= COPY_STOPPED) move_await_copy(move, CATCH_UP_SECONDS); /* reports the reason */
+    if (state != COPY_NONE)
+        fail("see `hamok status`, and repeat the command", "the promotion failed: %s", error);
+    at_exit = FENCE_IGNORED;
+}
+
+/* Only a server with the fence is touched, because the address may have another use by now. */
+static void disconnect_clients(void) {
+    for (size_t i = 0; i < server_count; i++) {
+        struct remote *server = servers[i];
+        if (remote_min_replicas(server) < FENCE) continue;
+        remote_call(server, WORDS("CLIENT", "UNPAUSE"));
+        if (remote_call(server, WORDS("CLIENT", "KILL", "TYPE", "normal")) != NULL &&
+            remote_call(server, WORDS("CLIENT", "KILL", "TYPE", "pubsub")) != NULL)
+            progress("Disconnected the clients of %s", remote_name(server));
+        else
+            progress("Note: %s keeps its clients: %s", remote_name(server), server->error);
+    }
+}
+
+/* NULL, or why the node may still have the password. */
+static const char *forget_redis(const struct node *node, struct remote *remote) {
+    const char *file = remote_setting(remote, "masterauth-file");
+    bool is_done = file != NULL &&
+                   remote_call(remote, WORDS("CONFIG", "SET", "masterauth", "", "masteruser", "",
+                                             "replica-announced", "yes")) != NULL &&
+                   (answer_field(node->answer, "config_file").size == 0 ||
+                    remote_call(remote, WORDS("CONFIG", "REWRITE")) != NULL);
+    return !is_done ? remote->error : file[0] != '\0' ? "in its masterauth-file" : NULL;
+}
+
+/* Unlike rewrite_all(), it needs no witness. Returns the nodes that have failed. */
+static const char *remove_password(void) {
+    const char *failures = "";
+    struct remote *remote = move->nodes;
+    for (size_t i = 0; i < move->view.node_count; i++) {
+        const struct node *node = &move->view.nodes[i];
+        if (node->is_witness) continue;
+        const char *error = node->answer == NULL ? node->error : forget_redis(node, remote++);
+        if (error != NULL) failures = formatted("%s %s (%s)", failures, node->name, error);
+    }
+    return failures;
+}
+
+/* The nodes have the login. False if none of them knows of a Redis. */
+static bool find_redis(const struct invocation *invocation) {
+    struct endpoint *source = &move->redis.endpoint;
+    struct remote *node = move->node;
+    bool is_known = copy_source_address(node->info, &source->address);
+    for (size_t i = 0; !is_known && i < move->node_count; i++) {
+        node = &move->nodes[i];
+        is_known = remote_refresh(node) &&
+                   address_parse(&source->address, text_field(node->info, "last_source"), 0);
+    }
+    if (!is_known) return false;
+    const char *user = remote_setting(node, "masteruser"), *given = getenv("SOURCE_AUTH"),
+               *password = remote_setting(node, "masterauth"),
+               *tls = remote_setting(node, "tls-replication");
+    if (user == NULL || password == NULL || tls == NULL)
+        fail(failure_advice(node->failure), "%s: %s", remote_name(node), node->error);
+    if (given != NULL && given[0] != '\0') password = given;
+    source->user = invocation_option(invocation, "--source-user");
+    if (source->user == NULL && user[0] != '\0') source->user = user;
+    if (password[0] != '\0') source->password = password;
+    if (strcmp(tls, "yes") == 0) source->tls = move_load_tls(invocation);
+    return true;
+}
+
+/* After a restart of all nodes, only this setting of `hamok follow` shows an unfinished move. */
+static bool has_leftovers(void) {
+    for (size_t i = 0; i < move->node_count; i++) {
+        const char *value = remote_setting(&move->nodes[i], "replica-announced");
+        if (value != NULL && strcmp(value, "no") == 0) return true;
+    }
+    return false;
+}
+
+static int run(const struct invocation *invocation) {
+    move = move_open(invocation);
+    bool is_known = find_redis(invocation), promotes = is_following();
+    if (!is_known && (promotes || !has_leftovers()))
+        fail("run: hamok follow URL", "the cluster follows no Redis");
+    if (promotes) {
+        atexit(leave);
+        move_catch_signals();
+        prepare();
+        stop_writes();
+        promote();
+    } else if (is_known && !remote_refresh(&move->redis)) {
+        if (move->redis.failure != FAILURE_LOGIN) /* An earlier run has removed the password. */
+            progress("Note: cannot ask %s: %s", remote_name(&move->redis), move->redis.error);
+    } else if (is_known && remote_min_replicas(&move->redis) >= FENCE) {
+        find_servers();
+    }
+    progress("The cluster accepts writes, and no longer follows Redis.");
+    disconnect_clients();
+    int64_t minimum = promotes ? remote_min_replicas(&move->redis) : -1;
+    const char *failures = remove_password(),
+               *name = is_known ? remote_name(&move->redis) : "Redis";
+    if (minimum >= 0 && minimum < FENCE)
+        fail("stop it at once, and point your applications at the cluster",
+             "%s accepts writes again, and the cluster does not get them", name);
+    progress("Point your applications at the cluster. Then stop %s and its replicas, because they "
+             "still serve reads, which become stale.",
+             name);
+    if (failures[0] != '\0')
+        fail("remove the cause and repeat the command, or delete masterauth from those files",
+             "the cut-over is complete, but Redis's password remains on%s", failures);
+    progress("Redis's password is removed from the nodes.");
+    return 0;
+}
+
+static const struct option_row options[] = {SOURCE_OPTIONS, {0}};
+
+const struct command cut_over_command = {
+    .name = "cut-over",
+    .summary = "take over the writes of the followed Redis",
+    .details =
+        "Makes Redis and its replicas refuse writes, waits for the last ones, promotes the "
+        "cluster,\n"
+        "and disconnects Redis's clients. Stop the old Sentinels first. If it gives up, Redis\n"
+        "accepts writes again. It uses the login of hamok follow, unless SOURCE_AUTH is set.\n",
+    .options = options,
+    .run = run,
+};

@@ -1,0 +1,257 @@
+/* follow.c: `hamok follow` makes the cluster a replica of a Redis. */
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "src/admin/commands.h"
+#include "src/admin/core/text.h"
+#include "src/admin/move.h"
+#include "src/admin/rewrite.h"
+#include "src/admin/terminal.h"
+
+static const char *secret(const char *variable) {
+    const char *value = getenv(variable);
+    return value == NULL || value[0] == '\0' ? NULL : value;
+}
+
+static _Noreturn void fail_on(const struct remote *remote) {
+    fail(remote_advice(remote), "%s: %s", remote_name(remote), remote->error);
+}
+
+/* --- Finding Redis ---------------------------------------------------------------------------- */
+
+static void log_in(struct remote *redis) {
+    struct endpoint *endpoint = &redis->endpoint;
+    endpoint->password = secret("SOURCE_AUTH");
+    bool lacks_password =
+        endpoint->password == NULL &&
+        (endpoint->user != NULL || (!remote_refresh(redis) && redis->failure == FAILURE_LOGIN));
+    if (lacks_password && isatty(STDERR_FILENO))
+        // NOLINTNEXTLINE(concurrency-mt-unsafe): other threads only resolve names
+        endpoint->password = getpass(formatted("Password of %s: ", remote_name(redis)));
+    if (lacks_password && endpoint->password == NULL)
+        fail("put it into SOURCE_AUTH, or a Sentinel's into SENTINEL_AUTH", "%s needs a password",
+             remote_name(redis));
+    if (!remote_refresh(redis)) fail_on(redis);
+    /* A needless masterauth would break the link. */
+    if (connection_needs_no_password(redis->connection)) endpoint->password = NULL;
+}
+
+/* The master that a Sentinel names, or else the first host that answers. A Sentinel may have no
+ * password, its own, or that of Redis. */
+static void find_master(struct remote *redis, const struct url *url, const char *name) {
+    static struct remote host; /* reachable for a leak checker */
+    host.endpoint =
+        (struct endpoint){.password = secret("SENTINEL_AUTH"), .tls = redis->endpoint.tls};
+    for (size_t i = 0;; i++) {
+        if (i == url->host_count) fail_on(&host);
+        redis->endpoint.address = host.endpoint.address = url->hosts[i];
+        if (remote_refresh(&host) || host.failure >= FAILURE_REFUSED) break;
+    }
+    struct bytes info = host.info;
+    if (text_field(info, "sentinel_masters").size == 0) {
+        log_in(redis);
+        info = redis->info;
+        if (text_field(info, "sentinel_masters").size == 0) return;
+    }
+    if (!copy_find_master(info, name, &redis->endpoint.address))
+        fail("choose one of its SENTINEL MASTERS with --master NAME", "the Sentinel at %s %s",
+             remote_name(&host), name == NULL ? "has no single master" : "has no such master");
+    progress("The Sentinel at %s names the master %s", remote_name(&host), remote_name(redis));
+    connection_close(redis->connection);
+    redis->connection = NULL;
+    log_in(redis);
+}
+
+/* --- Checks ----------------------------------------------------------------------------------- */
+
+/* A master rejects this PSYNC only after it has checked the name and the permission. */
+static void check_replication(struct remote *redis) {
+    if (remote_call(redis, WORDS("PSYNC", "hamok-check", "0", "FAILOVER")) != NULL ||
+        strstr(redis->error, "FAILOVER") != NULL) {
+        if (remote_call(redis, WORDS("REPLCONF", "capa", "eof")) != NULL) return;
+    }
+    fail(redis->failure == FAILURE_PERMISSION
+             ? "give the user +psync +replconf +ping +info, or name another with --source-user"
+             : "stop the applications that write, export an RDB file, and run: hamok restore FILE",
+         "%s does not allow replication: %s", remote_name(redis), redis->error);
+}
+
+static void check_source(struct move *move) {
+    struct remote *redis = &move->redis;
+    const char *name = remote_name(redis);
+    struct obstacle obstacle = copy_source_obstacle(redis->info);
+    if (obstacle.cause != NULL) fail(obstacle.next, "%s %s", name, obstacle.cause);
+    check_replication(redis);
+    int64_t minimum = remote_min_replicas(redis);
+    const char *reopen =
+        formatted("send it: CONFIG SET min-replicas-to-write %lld", (long long)(minimum % FENCE));
+    if (minimum >= FENCE && copy_state(move->node->info, redis->info) == COPY_NONE)
+        fail(formatted("stop it. To go back to its older data, %s", reopen),
+             "%s refuses writes since a cut-over, and lacks all later ones", name);
+    if (minimum >= FENCE)
+        progress("Note: %s refuses writes. Finish with hamok cut-over, or %s", name, reopen);
+    const char *unfenced = remote_fence_obstacle(redis);
+    if (unfenced != NULL)
+        progress("Note: hamok cut-over cannot stop the writes of %s: %s. Instead, %s", name,
+                 unfenced, UNFENCED_CUT_OVER);
+}
+
+static void check_data(struct bytes theirs) {
+    /* Redis 8 always has vectorset, and Valkey 9.1 has lua. */
+    const char *known = " ReJSON json bf search timeseries vectorset lua ";
+    for (struct bytes rest = theirs, line, name; text_split(&rest, '\n', &line);) {
+        if (!text_split(&line, ':', &name)) continue;
+        const char *module = formatted(" %.*s ", SPAN(text_part(line, "name")));
+        if (text_is(name, "module") && strstr(known, module) == NULL)
+            progress("Note: Hamok lacks the module%s- a key of it will stop the sync", module);
+        if (text_skip(&name, "db") && text_number(name) > UINT8_MAX)
+            fail("move its keys to a lower one", "Hamok has no database %.*s", SPAN(name));
+    }
+    if (text_number(text_field(theirs, "repl_backlog_size")) <= 10 << 20)
+        progress("Note: unless Redis's repl-backlog-size holds ten seconds of writes, an election "
+                 "causes another full sync");
+}
+
+static void check_node(const struct node *node, const struct move *move) {
+    const struct address *source = &move->redis.endpoint.address;
+    int64_t needed = text_number(text_field(move->redis.info, "used_memory_dataset"));
+    if (node->answer != NULL && !text_contains(buffer_bytes(&node->answer->info), "last_source:"))
+        fail("upgrade it, or use REPLICAOF", "%s is older than Hamok 0.24", node->name);
+    if (node->memory_limit_bytes > 0 && needed > node->memory_limit_bytes)
+        fail("give the nodes more memory, and raise maxmemory if it is set",
+             "Redis has %lld MB of data, but %s may use only %lld MB", (long long)needed >> 20,
+             node->name, (long long)node->memory_limit_bytes >> 20);
+    if (address_is_loopback(source) && !address_is_loopback(&node->address) &&
+        strcmp(node->address.host, move->view.nodes[0].address.host) != 0)
+        fail("name Redis by an address that all nodes can reach", "on %s, %s is another machine",
+             node->name, source->host);
+}
+
+static bool is_set(struct remote *node, const char *name, const char *value) {
+    const char *present = remote_setting(node, name);
+    if (present != NULL) return strcmp(present, value) == 0;
+    fail(failure_advice(node->failure), "%s: %s", remote_name(node), node->error);
+}
+
+/* tls-replication also turns on TLS between the nodes, which must stay as it is. */
+static bool encrypts_links(struct remote *node) {
+    return is_set(node, "tls-cluster", "yes") || is_set(node, "tls-replication", "yes");
+}
+
+static void check_settings(struct remote *node, const struct move *move, const char *password) {
+    if (move->redis.endpoint.tls != NULL && move->view.node_count > 1 && !encrypts_links(node))
+        fail("turn on TLS between the nodes first, or follow a port of Redis without TLS",
+             "%s needs tls-cluster yes to follow a Redis with TLS", remote_name(node));
+    if (!is_set(node, "masterauth-file", "") && !is_set(node, "masterauth", password))
+        fail("write Redis's password into that file, and restart the node",
+             "the masterauth-file of %s has another password", remote_name(node));
+}
+
+/* --- Changes ---------------------------------------------------------------------------------- */
+
+/* With replica-announced no, a Redis Sentinel never promotes the cluster. */
+static void configure(struct remote *node, const struct endpoint *source, const char *password) {
+    if (remote_call(node, WORDS("CONFIG", "SET", "masteruser", source->user ? source->user : "",
+                                "masterauth", password, "replica-announced", "no", "tls-cluster",
+                                encrypts_links(node) ? "yes" : "no", "tls-replication",
+                                source->tls != NULL ? "yes" : "no")) == NULL)
+        fail(failure_advice(node->failure), "CONFIG SET on %s: %s", remote_name(node), node->error);
+}
+
+static void confirm_discard(const struct invocation *invocation, const struct move *move) {
+    confirm(invocation_option(invocation, "--yes") != NULL,
+            formatted("The cluster has data that %s may lack. Delete all of it?",
+                      remote_name(&move->redis)));
+}
+
+static void start(const struct invocation *invocation, struct move *move, bool discards) {
+    const struct address *source = &move->redis.endpoint.address;
+    const char *words[] = {"REPLICAOF", source->host, formatted("%u", source->port),
+                           discards ? "DISCARD" : NULL, NULL};
+    move_observe(move);
+    if (remote_call(move->node, words) != NULL) return;
+    /* Only the server knows of functions and search indexes. */
+    if (!discards && strstr(move->node->error, "DISCARD") != NULL) {
+        confirm_discard(invocation, move);
+        words[3] = "DISCARD";
+        if (remote_call(move->node, words) != NULL) return;
+    }
+    fail(failure_advice(move->node->failure), "REPLICAOF failed: %s", move->node->error);
+}
+
+static struct move *open_both(const struct invocation *invocation) {
+    struct url url;
+    const char *error = url_parse(&url, bytes_of_text(invocation->arguments[0]));
+    if (error != NULL) misuse("write it like redis://old.example", "the URL is invalid: %s", error);
+    if (url.password[0] != '\0')
+        misuse("put the password into SOURCE_AUTH, or leave it out to be asked",
+               "the URL has a password, which other users can see in the list of processes");
+    struct move *move = move_open(invocation);
+    struct endpoint *source = &move->redis.endpoint;
+    source->user = invocation_option(invocation, "--source-user");
+    if (source->user == NULL && url.user[0] != '\0') source->user = formatted("%s", url.user);
+    source->tls = url.has_tls ? move_load_tls(invocation) : NULL;
+    find_master(&move->redis, &url, invocation_option(invocation, "--master"));
+    return move;
+}
+
+static int run(const struct invocation *invocation) {
+    struct move *move = open_both(invocation);
+    const struct endpoint *source = &move->redis.endpoint;
+    const char *password = source->password == NULL ? "" : source->password;
+    const struct node *witness = NULL;
+    check_source(move);
+    check_data(move->redis.info);
+    for (size_t i = 0; i < move->view.node_count; i++) {
+        if (move->view.nodes[i].is_witness)
+            witness = &move->view.nodes[i];
+        else
+            check_node(&move->view.nodes[i], move);
+    }
+    const struct node *without_file = rewrite_check(move->target, &move->view, witness);
+    for (size_t i = 0; i < move->node_count; i++)
+        check_settings(&move->nodes[i], move, password);
+    bool discards = copy_needs_discard(move->node->info, move->redis.info, &source->address);
+    if (discards) confirm_discard(invocation, move);
+
+    for (size_t i = 0; i < move->node_count; i++)
+        configure(&move->nodes[i], source, password);
+    rewrite_all(move->target, &move->view, witness);
+    if (without_file != NULL)
+        progress("Note: %s has no configuration file. After a restart, repeat this command",
+                 without_file->name);
+    start(invocation, move, discards);
+    progress("Copying the data of %s", remote_name(&move->redis));
+    if (move_await_copy(move, 0) == COPY_NONE)
+        fail("name Redis by an address that no node has", "the cluster does not follow %s",
+             remote_name(&move->redis));
+    progress("The cluster has all data of %s. It keeps following, and refuses writes.",
+             remote_name(&move->redis));
+    const char *sentinels = remote_sentinels(&move->redis);
+    if (sentinels != NULL && sentinels[0] != '\0')
+        progress("If the Sentinels fail over, repeat this command. Before the cut-over, give your "
+                 "clients Hamok's Sentinel ports, and stop the old Sentinels on%s.",
+                 sentinels);
+    progress("Next: create your ACL users, which are not copied, and run: hamok cut-over");
+    return 0;
+}
+
+static const struct option_row options[] = {
+    {"--master", "NAME", "the master's name, if the Sentinel has several"},
+    SOURCE_OPTIONS,
+    {0},
+};
+
+const struct command follow_command = {
+    .name = "follow",
+    .arguments = "URL",
+    .summary = "copy a running Redis or Valkey, and keep following it",
+    .details =
+        "URL is redis[s]://[USER@]HOST[:PORT] of the master, or of a Sentinel. Redis's password\n"
+        "comes from SOURCE_AUTH or the terminal, and a Sentinel's from SENTINEL_AUTH. The cluster\n"
+        "refuses writes until you run hamok cut-over.\n",
+    .options = options,
+    .arguments_min = 1,
+    .arguments_max = 1,
+    .run = run,
+};

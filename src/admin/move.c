@@ -1,0 +1,217 @@
+/* move.c: see move.h. */
+#include "src/admin/move.h"
+
+#include <signal.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "src/admin/core/text.h"
+#include "src/admin/survey.h"
+#include "src/admin/terminal.h"
+
+enum { TIMEOUT_MS = 5000, PAUSE_US = 50 * 1000, PATIENCE_SECONDS = 20 };
+
+static volatile sig_atomic_t is_interrupted;
+
+/* --- One server ------------------------------------------------------------------------------- */
+
+const char *remote_name(const struct remote *remote) {
+    const struct endpoint *endpoint = &remote->endpoint;
+    if (endpoint->socket != NULL) return endpoint->socket;
+    return formatted("%s", address_text(&endpoint->address).text);
+}
+
+const redisReply *remote_call(struct remote *remote, const char *const *words) {
+    for (bool was_open = remote->connection != NULL;; was_open = false) {
+        if (!was_open) remote->connection = connection_open(&remote->endpoint, TIMEOUT_MS);
+        const redisReply *reply = connection_call(remote->connection, TIMEOUT_MS, words);
+        if (reply != NULL && reply->type != REDIS_REPLY_ERROR) return reply;
+        const char *error = reply != NULL ? reply->str : connection_error(remote->connection);
+        /* The error for an unknown AUTH would repeat the password. */
+        const char *echo = strstr(error, ", with args");
+        remote->error = formatted("%.*s", echo == NULL ? -1 : (int)(echo - error), error);
+        remote->failure = reply != NULL ? failure_of_error_reply(bytes_of_text(error))
+                                        : connection_failure(remote->connection);
+        connection_close(remote->connection);
+        remote->connection = NULL;
+        if (!was_open || remote->failure != FAILURE_NETWORK) return NULL;
+    }
+}
+
+static struct bytes text_of(const redisReply *reply) {
+    return bytes_of_text(reply->str == NULL ? "" : reply->str);
+}
+
+bool remote_refresh(struct remote *remote) {
+    const redisReply *reply = remote_call(remote, WORDS("INFO"));
+    if (reply == NULL) return false;
+    buffer_clear(&remote->text);
+    buffer_append_bytes(&remote->text, text_of(reply));
+    remote->info = buffer_bytes(&remote->text);
+    return true;
+}
+
+const char *remote_setting(struct remote *remote, const char *name) {
+    const redisReply *reply = remote_call(remote, WORDS("CONFIG", "GET", name));
+    if (reply == NULL) return NULL;
+    if (reply->elements == 2) return formatted("%s", text_of(reply->element[1]).data);
+    remote->failure = FAILURE_REFUSED;
+    remote->error = formatted("CONFIG GET does not show %s", name);
+    return NULL;
+}
+
+int64_t remote_min_replicas(struct remote *remote) {
+    const char *value = remote_setting(remote, "min-replicas-to-write");
+    return value == NULL ? -1 : text_number(bytes_of_text(value));
+}
+
+const char *remote_fence_obstacle(struct remote *remote) {
+    if (!copy_source_has_fence(remote->info)) return "it is older than Redis 6.2.7";
+    const char *lag = remote_setting(remote, "min-replicas-max-lag");
+    if (lag != NULL && strcmp(lag, "0") == 0) return "its min-replicas-max-lag must be above 0";
+    bool may_fence = lag != NULL && remote_min_replicas(remote) >= 0 &&
+                     remote_call(remote, WORDS("CONFIG", "SET", "min-replicas-max-lag", lag)) &&
+                     remote_sentinels(remote) != NULL;
+    return may_fence ? NULL : formatted("that needs CONFIG and CLIENT (%s)", remote->error);
+}
+
+const char *remote_sentinels(struct remote *remote) {
+    const redisReply *reply = remote_call(remote, WORDS("CLIENT", "LIST", "TYPE", "pubsub"));
+    if (reply == NULL) return NULL;
+    const char *hosts = "";
+    for (struct bytes lines = text_of(reply), line, word; text_split(&lines, '\n', &line);) {
+        if (!text_contains(line, " name=sentinel-")) continue;
+        while (text_split(&line, ' ', &word)) {
+            const char *colon = memrchr(word.data, ':', word.size);
+            if (colon != NULL && text_skip(&word, "addr="))
+                hosts = formatted("%s %.*s", hosts, (int)(colon - word.data), word.data);
+        }
+    }
+    return hosts;
+}
+
+const char *remote_advice(const struct remote *remote) {
+    if (remote->failure == FAILURE_TLS) return "check --source-cacert, --source-cert and the host";
+    if (remote->failure == FAILURE_PERMISSION) return "name a user who may with --source-user";
+    if (remote->failure == FAILURE_LOGIN)
+        return "put Redis's password into SOURCE_AUTH and a Sentinel's into SENTINEL_AUTH, and "
+               "check --source-user";
+    return "check that Redis runs, and its address. A TLS port needs rediss://";
+}
+
+/* --- The cluster ------------------------------------------------------------------------------ */
+
+struct move *move_open(const struct invocation *invocation) {
+    static struct move move;
+    move.target = target_open(invocation);
+    move.view = survey(move.target);
+    move.node = move.nodes = memory_allocate_zeroed(move.view.node_count * sizeof(*move.nodes));
+    for (size_t i = 0; i < move.view.node_count; i++) {
+        const struct node *node = &move.view.nodes[i];
+        if (node->answer == NULL || node->is_witness) continue;
+        if (move.view.shard_count > 1 || answer_number(node->answer, "cluster_enabled") == 1)
+            fail("use a cluster without cluster-enabled, or for a Redis Cluster: hamok-move-in",
+                 "Hamok cannot follow a Redis in cluster mode");
+        if (node->is_leader) move.node = &move.nodes[move.node_count];
+        move.nodes[move.node_count++].endpoint =
+            target_endpoint(move.target, &node->answer->address);
+    }
+    if (move.node_count == 0) survey_fail(&move.view);
+    move_observe(&move);
+    return &move;
+}
+
+struct ssl_ctx_st *move_load_tls(const struct invocation *invocation) {
+    struct tls_files files = {invocation_option(invocation, "--source-cacert"),
+                              invocation_option(invocation, "--source-cert"),
+                              invocation_option(invocation, "--source-key")};
+    const char *error = "a certificate and its key belong together";
+    bool is_paired = (files.certificate == NULL) == (files.key == NULL);
+    struct ssl_ctx_st *tls = is_paired ? connection_load_tls(&files, &error) : NULL;
+    if (tls != NULL) return tls;
+    misuse("check --source-cacert, --source-cert and --source-key", "TLS for Redis: %s", error);
+}
+
+static void note_signal(int number) {
+    is_interrupted = number;
+}
+
+void move_catch_signals(void) {
+    signal(SIGINT, note_signal);
+    signal(SIGTERM, note_signal);
+    signal(SIGHUP, note_signal);
+}
+
+static int64_t now_seconds(void) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec;
+}
+
+enum copy_state move_observe(struct move *move) {
+    for (int64_t end = now_seconds() + PATIENCE_SECONDS;; usleep(PAUSE_US)) {
+        struct remote *node = move->node;
+        if (is_interrupted) fail("repeat the command", "interrupted");
+        bool has_info = remote_call(node, WORDS("RAFT", "BARRIER", "1000")) && remote_refresh(node);
+        if (has_info && !text_is(text_field(node->info, "source_state"), "ending"))
+            return copy_state(node->info, move->redis.info);
+        if (now_seconds() >= end || (!has_info && node->failure >= FAILURE_PERMISSION))
+            fail("see `hamok status`, and repeat the command", "%s: %s", remote_name(node),
+                 has_info ? "REPLICAOF NO ONE has not ended" : node->error);
+        if (!has_info)
+            move->node = &move->nodes[(size_t)(node - move->nodes + 1) % move->node_count];
+    }
+}
+
+static const char *describe_wait(const struct move *move, enum copy_state state) {
+    struct bytes ours = move->node->info, error = text_field(ours, "source_error"),
+                 loaded = text_field(ours, "master_sync_read_bytes");
+    if (loaded.size > 0)
+        return formatted("the full sync has loaded %lld MB", (long long)text_number(loaded) >> 20);
+    if (error.size > 0) return formatted("%.*s", SPAN(error));
+    if (state != COPY_BEHIND) return "the sync has not begun";
+    return formatted("the cluster is %lld bytes behind",
+                     (long long)(text_number(text_field(move->redis.info, "master_repl_offset")) -
+                                 text_number(text_field(ours, "slave_repl_offset"))));
+}
+
+static const char *advise(enum copy_state state, const char *cause) {
+    if (state == COPY_ONLY)
+        return "the cluster may have the only copy. To keep it: hamok cli REPLICAOF NO ONE FORCE. "
+               "To replace it: hamok follow URL";
+    return formatted("%s, and run hamok follow again. To stop following and accept writes without "
+                     "a complete copy: hamok cli REPLICAOF NO ONE FORCE",
+                     strstr(cause, "TLS") == NULL
+                         ? "remove the cause"
+                         : "append Redis's CA to each node's tls-ca-cert-file, and if Redis asks "
+                           "for certificates, the nodes' CA to its own");
+}
+
+enum copy_state move_await_copy(struct move *move, int seconds) {
+    int64_t began = now_seconds(), worked = began, reported = began;
+    const char *last = "";
+    for (bool has_offset = false;; usleep(PAUSE_US)) {
+        /* Redis changes its replication ID for its first replica. */
+        if (!has_offset && !remote_refresh(&move->redis))
+            fail(remote_advice(&move->redis), "%s: %s", remote_name(&move->redis),
+                 move->redis.error);
+        enum copy_state state = move_observe(move);
+        struct bytes ours = move->node->info;
+        bool is_linked = text_is(text_field(ours, "master_link_status"), "up");
+        if (state == COPY_NONE || (state == COPY_COMPLETE && (is_linked || seconds > 0)))
+            return state;
+        has_offset = state == COPY_BEHIND;
+        int64_t now = now_seconds();
+        if (text_field(ours, "source_error").size == 0) worked = now;
+        const char *wait = describe_wait(move, state);
+        if (state >= COPY_STOPPED || now - worked > PATIENCE_SECONDS)
+            fail(advise(state, wait), "the cluster cannot follow %s: %s", remote_name(&move->redis),
+                 wait);
+        if (seconds > 0 && now - began > seconds)
+            fail("see `hamok status`, and repeat the command", "after %d s, %s", seconds, wait);
+        if (now - reported < 2 || strcmp(wait, last) == 0) continue;
+        progress("Waiting: %s", last = wait);
+        reported = now;
+    }
+}

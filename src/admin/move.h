@@ -1,0 +1,65 @@
+/* move.h: what `follow` and `cut-over` share: the connections to Redis and to the data nodes, and
+ * the wait for the copy. They keep no state but that of these servers. */
+#pragma once
+
+#include "src/admin/core/copy.h"
+#include "src/admin/core/view.h"
+#include "src/admin/target.h"
+
+/* clang-format off */
+#define SOURCE_OPTIONS \
+    {"--source-user", "NAME", "the ACL user on Redis"}, \
+    {"--source-cacert", "FILE", "the CA of Redis's certificate; default: those of the system"}, \
+    {"--source-cert", "FILE", "a client certificate for Redis"}, \
+    {"--source-key", "FILE", "its private key"}
+/* clang-format on */
+
+/* The way to cut over from a Redis whose writes this program cannot stop. */
+#define UNFENCED_CUT_OVER                                                                          \
+    "stop the applications that write, run `hamok cli REPLICAOF NO ONE`, and then: hamok cut-over"
+
+/* The fence adds this to min-replicas-to-write, so the original value needs no record. */
+enum { FENCE = 1000 * 1000 };
+
+/* A Redis or a node. It connects on demand, and again after a failure. */
+struct remote {
+    struct endpoint endpoint;
+    struct connection *connection;
+    enum failure failure; /* of the last request, like `error` */
+    const char *error;
+    struct bytes info;  /* of the last remote_refresh() that has succeeded */
+    struct buffer text; /* owns `info` */
+};
+
+const char *remote_name(const struct remote *remote);
+/* NULL after a failure or an error reply. The request must be safe to repeat. */
+const redisReply *remote_call(struct remote *remote, const char *const *words);
+bool remote_refresh(struct remote *remote);
+const char *remote_setting(struct remote *remote, const char *name); /* NULL on failure */
+/* Its min-replicas-to-write, or -1 on failure. */
+int64_t remote_min_replicas(struct remote *remote);
+/* Why the cut-over could not stop the writes of this Redis, or NULL. It changes nothing. */
+const char *remote_fence_obstacle(struct remote *remote);
+/* The hosts of the connected Redis Sentinels, each after a space. NULL on failure. */
+const char *remote_sentinels(struct remote *remote);
+const char *remote_advice(const struct remote *remote);
+
+struct move {
+    const struct target *target;
+    struct view view;
+    struct remote *nodes, *node; /* the data nodes that have answered, and the one in use */
+    size_t node_count;
+    struct remote redis;
+};
+
+/* Surveys the cluster, and calls move_observe(). Call it once. */
+struct move *move_open(const struct invocation *invocation);
+struct ssl_ctx_st *move_load_tls(const struct invocation *invocation);
+/* From now on, SIGINT and the like end the program through exit(), in move_observe(). */
+void move_catch_signals(void);
+/* Makes node->info current, and waits for an election or a promotion that is running. */
+enum copy_state move_observe(struct move *move);
+/* Returns when the cluster has all writes that Redis has now, or follows nothing. It ends the
+ * program after `seconds`. With 0, it also needs a working link, and waits while there is no error.
+ */
+enum copy_state move_await_copy(struct move *move, int seconds);

@@ -9,7 +9,9 @@
 #include "src/admin/core/verdict.h"
 #include "src/admin/terminal.h"
 
-enum { ANSWER_TIMEOUT_MS = 1500, REFRESH_TIMEOUT_MS = 300, ADDRESSES_MAX = 2048 };
+/* The other nodes get less time than a seed, whose login may have waited for an election. */
+enum { SEED_TIMEOUT_MS = 1500, OTHER_TIMEOUT_MS = 1200, REFRESH_TIMEOUT_MS = 300 };
+enum { ADDRESSES_MAX = 2048 };
 
 /* An answer needs only the first two. */
 enum step { STEP_INFO, STEP_STATUS, STEP_SETTINGS, STEP_CLUSTER_NODES, STEP_DONE };
@@ -18,9 +20,10 @@ static const char *const *const requests[] = {
     [STEP_INFO] =
         WORDS("INFO", "server", "memory", "persistence", "replication", "cluster", "raft"),
     [STEP_STATUS] = WORDS("RAFT", "STATUS"),
-    /* Node settings that should be equal, and the ports for answer_route(). None is a secret. */
+    /* Node settings that should be equal, and the ports for answer_route(). None is a secret.
+     * maxmemory is not compared, because a percentage gives each machine its own value. */
     [STEP_SETTINGS] = WORDS(
-        "CONFIG", "GET", "appendfsync", "client-output-buffer-limit", "maxclients", "maxmemory",
+        "CONFIG", "GET", "appendfsync", "client-output-buffer-limit", "maxclients",
         "maxmemory-clients", "min-replicas-to-write", "port-mode", "raft-fsync", "raft-history",
         "raft-read-mode", "replica-serve-stale-data", "save", "sentinel-master-name", "timeout",
         "tls-auth-clients", "cluster-client-port", "standalone-port", "tls-port"),
@@ -36,22 +39,23 @@ struct survey {
     bool is_refresh, ends_early, has_data_node;
 };
 
-static void ask(struct survey *survey, const struct address *address) {
+static void ask(struct survey *survey, const struct address *address, int timeout_ms) {
     size_t count = survey->view.answer_count;
     for (size_t i = 0; i < count; i++)
         if (address_equal(&survey->view.answers[i].address, address)) return;
     if (count == ADDRESSES_MAX) return;
     struct endpoint endpoint = target_endpoint(survey->target, address);
     view_add_answer(&survey->view, address)->has_tls = endpoint.tls != NULL;
-    survey->connections[count] = connection_open(&endpoint, ANSWER_TIMEOUT_MS);
+    survey->connections[count] = connection_open(&endpoint, timeout_ms);
     connection_send_words(survey->connections[count], requests[STEP_INFO]);
 }
 
+/* The view's answers may move. */
 static void ask_named_nodes(struct survey *survey, const struct answer *answer) {
     struct buffer routes = {0};
     answer_list_routes(answer, &routes);
     for (size_t at = 0; at < routes.size; at += sizeof(struct address))
-        ask(survey, (const struct address *)(routes.data + at));
+        ask(survey, (const struct address *)(routes.data + at), OTHER_TIMEOUT_MS);
     buffer_clear(&routes);
 }
 
@@ -94,7 +98,9 @@ static void handle(struct survey *survey, size_t index, const redisReply *reply)
     enum step last = survey->is_refresh                            ? STEP_STATUS
                      : answer_number(answer, "cluster_shards") > 1 ? STEP_CLUSTER_NODES
                                                                    : STEP_SETTINGS;
-    if (answer_field(answer, "hamok_version").size == 0)
+    /* CLUSTER NODES may wait for a leader. */
+    if (step == STEP_SETTINGS && step != last) ask_named_nodes(survey, answer);
+    if (answer_field(&survey->view.answers[index], "hamok_version").size == 0)
         finish(survey, index, FAILURE_FOREIGN, "this is not the client port of a Hamok node");
     else if (step == last)
         finish(survey, index, FAILURE_NONE, "");
@@ -141,7 +147,7 @@ static void refresh(struct survey *survey) {
 static struct view run(const struct target *target, bool ends_early) {
     struct survey survey = {.target = target, .ends_early = ends_early};
     for (size_t i = 0; i < target->seed_count; i++)
-        ask(&survey, &target->seeds[i]);
+        ask(&survey, &target->seeds[i], SEED_TIMEOUT_MS);
     await_answers(&survey);
     if (!ends_early) refresh(&survey);
     for (size_t i = 0; i < survey.view.answer_count; i++)

@@ -284,7 +284,8 @@ static void judge_resources(struct verdict *verdict, const struct node *node) {
 }
 
 /* A node that only we cannot reach does not harm the cluster. Without the answer of any data node,
- * however, its health is unknown. */
+ * however, its health is unknown. So is that of a shard that hangs, which the others notice late.
+ */
 static void judge_access(struct verdict *verdict, const struct view *view) {
     bool has_answer = false, has_data_answer = false, has_unasked = false;
     for (size_t i = 0; i < view->node_count; i++) {
@@ -296,7 +297,9 @@ static void judge_access(struct verdict *verdict, const struct view *view) {
         for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
             bool is_plainly_down = node->state == NODE_DOWN && failure < FAILURE_TLS;
             if (node->failure != failure || is_plainly_down) continue;
-            bool is_unknown = !has_answer || (!has_data_answer && node->state != NODE_DOWN);
+            bool is_unknown =
+                !has_answer || (!has_data_answer && node->state != NODE_DOWN) ||
+                (failure == FAILURE_TIMEOUT && view->shards[node->shard].reporter == NULL);
             append(
                 add(verdict, is_unknown ? SEVERITY_UNKNOWN : SEVERITY_NOTE, "%s%s: %s", node->name,
                     works(node) && !is_unknown ? " works in the cluster, but we cannot ask it" : "",

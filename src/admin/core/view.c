@@ -153,6 +153,9 @@ static void read_link(struct node *node, const struct answer *reporter, struct b
     int64_t silence = is_followed ? text_number(text_part(line, "last_conn_secs")) : -1;
     bool is_silent = silence > answer_number(reporter, "raft_heartbeat_interval_ms") / 500;
     bool is_linked = text_is(text_part(line, "state"), "connected") && !is_silent;
+    /* A link stays open to a node that hangs, and only a leader notices its silence. */
+    if (node->failure == FAILURE_TIMEOUT && !has(reporter, "raft_participates", "1"))
+        is_linked = false;
     struct bytes disk = text_part(line, "disk");
     node->is_witness = text_is(text_part(line, "node_role"), "witness");
     if (is_linked && !text_is(disk, "unknown")) {

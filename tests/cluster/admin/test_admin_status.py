@@ -51,11 +51,14 @@ def test_failures(cluster):
     await_text(Admin.of(cluster[:1]), 0, "Healthy: 3 nodes, and any 1 may fail")
     expect(list(admin.interruptions("status")), [1], "a survey counts as one request")
     await_text(Admin("--socket", cluster.follower().directory + "/admin.sock"), 0, "as the others see them")
+    leader = cluster.leader()
     process.suspend(cluster.follower())
     began = time.monotonic()
     done = admin.run("status")
     check(done.returncode != 0 and time.monotonic() - began < 4, done)
     await_text(admin, 1, "one more failure stops it", "hamok add NEW --replace 127.0.0.1:")
+    process.suspend(leader)
+    await_text(admin, 2, "there is no quorum, because")
 
 
 def test_shards():
@@ -63,6 +66,8 @@ def test_shards():
         admin = Admin.of(first)
         await_text(admin, 0, "Healthy: 2 shards")
         expect_backup(admin, 3, "--merge")
+        process.suspend(second[0])
+        expect(admin.run("status").returncode, 2, "a shard that has just hung")
         second[0].kill()
         await_text(admin, 2, "Not serving some keys")
 

@@ -6,6 +6,7 @@
 #include "src/admin/files.h"
 #include "src/admin/programs.h"
 #include "src/admin/request.h"
+#include "src/admin/secrets.h"
 #include "src/admin/setup.h"
 #include "src/admin/terminal.h"
 
@@ -97,9 +98,22 @@ static int add_addresses(const struct membership *cluster, const struct node *mo
                                                                           : flags | WITH_TLS;
 }
 
+/* A witness does not learn the users, and without our login no later command could reach it. */
+static void add_witness_login(const struct target *target, struct buffer *text) {
+    const char *user = target->user == NULL ? "default" : target->user;
+    if (strcmp(user, "default") != 0)
+        buffer_append_format(text, "user default off\nuser %s on #%s ~* &* +@all\n", user,
+                             secret_hash(target->password));
+    else if (target->password != NULL && target->password[0] != '\0')
+        directives_set(BYTES(""), "requirepass", target->password, text); /* can be changed later */
+    else
+        return;
+    progress("The witness has only the user %s, with your password. ACL commands do not reach it.",
+             user);
+}
+
 static void write_file(const struct membership *cluster, const struct address *address,
                        bool is_witness, const char *list) {
-    const struct target *target = &cluster->target;
     const struct node *model = view_data_node(&cluster->view);
     struct buffer text = {0};
     buffer_append_format(&text, "cluster %s\n", list);
@@ -110,11 +124,8 @@ static void write_file(const struct membership *cluster, const struct address *a
         if ((first_settings[i].flags & ~flags) == 0 && value[0] != '\0' && strcmp(value, "0") != 0)
             directives_set(BYTES(""), name, value, &text);
     }
-    /* A witness does not learn the users. CONFIG SET can change this password, but no user line. */
-    bool is_default = target->user == NULL || strcmp(target->user, "default") == 0;
     if (is_witness) buffer_append_format(&text, "raft-role witness\n");
-    if (is_witness && is_default && target->password != NULL && target->password[0] != '\0')
-        directives_set(BYTES(""), "requirepass", target->password, &text);
+    if (is_witness) add_witness_login(&cluster->target, &text);
     const char *path = formatted("./hamok-%s-%u.conf", address->host, address->port);
     struct bytes old = file_read(path); /* It may have the user's edits, or an old password. */
     if (old.size > 0 && !bytes_equal(old, buffer_bytes(&text))) {

@@ -14,6 +14,7 @@ import pytest
 from harness import build, nodes, scope, web
 from harness.admin import PROGRAM, Admin, SetUp, enter_network
 from harness.checks import check, expect
+from harness.config_files import use_file
 from harness.process import Process
 from harness.waits import await_fact
 
@@ -90,6 +91,19 @@ def test_without_a_setup():
     check("\ntimeout 77\n" in text and listed(second.command[1]) == [f"127.0.0.1:{port}"], text)
     check(str(second.do("GET", "key")).startswith("-NOAUTH"), "the new node has the password")
     expect_run(Admin.of([second], REDISCLI_AUTH="pass word"), 1, "is not a member", "remove", "typo", "--yes")
+
+
+def test_witness_with_named_users():
+    first = nodes.Node(build.SERVER, nodes.free_port([]), scope.directory() + "/node", [])
+    use_file(first, "user default off", "user boss on >hidden ~* &* +@all", "raft-secret 0123456789abcdef")
+    first.start()
+    admin, port = Admin.of([first], HAMOK_USER="boss", REDISCLI_AUTH="hidden"), nodes.free_port([])
+    admin.await_health("healthy")
+    with adding(admin, f"127.0.0.1:{port}", "--witness"):
+        witness = start_from_file(admin, port)
+    check(str(witness.do("CONFIG", "GET", "raft-secret")).startswith("-NOAUTH"), "it needs a login")
+    expect_run(admin, 0, "All nodes have the new secret", "rotate-secret")
+    expect_run(admin, 0, "accepts the new password too", "password", "boss")
 
 
 @pytest.mark.cluster(nodes=3)

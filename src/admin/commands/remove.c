@@ -35,16 +35,18 @@ static int run(const struct invocation *invocation) {
     struct address address = membership_resolve(&cluster, invocation->arguments[0]);
     const struct node *node = members_find(&cluster.view, &address);
     if (node != NULL) membership_check_removal(&cluster, node);
+    /* Without a set-up, a run that has ended between CONFIG SET and REWRITE leaves no trace. */
+    if (node == NULL && !has_traces(&cluster, &address))
+        fail(formatted("use a name that hamok status shows. If its removal was interrupted, store "
+                       "the list of members with: hamok add %s",
+                       view_data_node(&cluster.view)->name),
+             "%s is not a member", invocation->arguments[0]);
     membership_check_files(&cluster, node);
-    bool is_known = node != NULL || has_traces(&cluster, &address);
     if (node != NULL) {
         ask(&cluster.view, node, invocation_option(invocation, "--yes") != NULL);
         membership_remove(&cluster, &address);
     }
-    /* Without a set-up, a run that has ended between CONFIG SET and REWRITE leaves no trace. */
-    if (is_known || cluster.target.setup == NULL) membership_store(&cluster);
-    if (!is_known)
-        fail("use a name that hamok status shows", "%s is not a member", invocation->arguments[0]);
+    membership_store(&cluster);
     if (members_find(&cluster.view, &address) == NULL) membership_retire(&cluster, &address);
     return 0;
 }

@@ -90,7 +90,11 @@ def test_without_a_setup():
     text = pathlib.Path(second.command[1]).read_text(encoding="utf-8")
     check("\ntimeout 77\n" in text and listed(second.command[1]) == [f"127.0.0.1:{port}"], text)
     check(str(second.do("GET", "key")).startswith("-NOAUTH"), "the new node has the password")
-    expect_run(Admin.of([second], REDISCLI_AUTH="pass word"), 1, "is not a member", "remove", "typo", "--yes")
+    admin, path = Admin.of([second], REDISCLI_AUTH="pass word"), pathlib.Path(second.command[1])
+    path.write_text(text + "hz 20\n", encoding="utf-8")
+    expect_run(admin, 1, "is not a member", "remove", "typo", "--yes")
+    check("hz 20" in path.read_text(encoding="utf-8"), "an edit that waits for a restart")
+    expect_run(admin, 0, "Stored the configuration", "add", "127.0.0.1")
 
 
 def test_witness_with_named_users():

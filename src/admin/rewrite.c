@@ -72,3 +72,25 @@ void rewrite_all(const struct target *target, const struct view *view, const str
         fail("remove the cause, and repeat the command before a node restarts",
              "the change is in force, but CONFIG REWRITE failed on%s", failures);
 }
+
+void rewrite_warn(const struct view *view, const char *name) {
+    const char *overridden = "";
+    const struct node *without_file = NULL;
+    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
+        const char *given =
+            formatted(" %.*s ", SPAN(answer_field(node->answer, "config_arguments")));
+        if (strstr(given, formatted(" %s ", name)) != NULL)
+            overridden = formatted("%s %s", overridden, node->name);
+        if (!has_file(node)) without_file = node;
+    }
+    const char *example =
+        without_file == NULL ? "" : formatted(", as in: scripts/run start -- --%s VALUE", name);
+    if (overridden[0] != '\0')
+        progress("Warning: --%s on the command line of%s can bring the old value back at the next "
+                 "start. Change it there too%s",
+                 name, overridden, example);
+    else if (without_file != NULL && strcmp(name, "user") != 0) /* Users are in the Raft log. */
+        progress("Warning: %s has no configuration file, so a restart may undo the change. Add it "
+                 "to the command line too%s",
+                 without_file->name, example);
+}

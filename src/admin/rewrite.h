@@ -15,3 +15,6 @@ const struct node *rewrite_check(const struct target *target, const struct view 
 /* CONFIG REWRITE on each node that has a file. If a node fails or has not answered the survey, it
  * still tries the others, and then ends the program. */
 void rewrite_all(const struct target *target, const struct view *view, const struct node *except);
+
+/* Warns of the nodes whose next start will not take this directive from their file. */
+void rewrite_warn(const struct view *view, const char *name);

@@ -188,7 +188,7 @@ static int run(const struct invocation *invocation) {
     find_password(&job, invocation_option(invocation, "--stdin") != NULL);
     allow_new_login(&job);
     job.view = survey(&job.target);
-    const struct node *without_file = rewrite_check(&job.target, &job.view, NULL);
+    rewrite_check(&job.target, &job.view, NULL);
     setup_check_writable(job.target.setup);
     read_user(&job);
     enum password_step step = password_step(&job.facts);
@@ -209,10 +209,7 @@ static int run(const struct invocation *invocation) {
         file_remove(job.pending_path);
         progress("The new password is in %s", job.path);
     }
-    if (is_final && without_file != NULL)
-        progress("Warning: %s has no configuration file. If its command line has the old password, "
-                 "replace it there too.",
-                 without_file->name);
+    if (is_final) rewrite_warn(&job.view, job.is_default ? "requirepass" : "user");
     progress(is_final ? "%s has only the new password now. To close older connections, run: hamok "
                         "cli CLIENT KILL USER %s"
                       : "%s accepts the new password too. When all clients have it, run: hamok "

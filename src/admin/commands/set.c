@@ -119,7 +119,7 @@ static int run(const struct invocation *invocation) {
     static struct view view; /* static data is reachable for a leak checker */
     static struct change *changes;
     view = survey(target);
-    const struct node *without_file = rewrite_check(target, &view, NULL);
+    rewrite_check(target, &view, NULL);
     setup_check_writable(target->setup);
     changes = memory_allocate_zeroed(view.node_count * sizeof(*changes));
     for (size_t i = 0; i < view.node_count; i++)
@@ -132,11 +132,8 @@ static int run(const struct invocation *invocation) {
                   is_partial ? request_setting(target, view_data_node(&view), pair->name)
                              : pair->value);
     }
-    if (without_file != NULL)
-        progress("Warning: %s has no configuration file, so a restart undoes all but cluster "
-                 "settings. Add the setting to the command line too, as in: scripts/run start -- "
-                 "--%s VALUE",
-                 without_file->name, pairs[0].name);
+    for (const struct pair *pair = pairs; pair->name != NULL; pair++)
+        rewrite_warn(&view, pair->name);
     return 0;
 }
 

@@ -299,6 +299,25 @@ bool config_is_in_arguments(enum config_id id) {
            has_directive(buffer_bytes(&startup.input), id);
 }
 
+static void print_names(struct bytes text, struct buffer *out, const char **separator) {
+    struct config_words words = {0};
+    for (struct bytes line; config_next_line(&text, &line);) {
+        if (!config_split(line, &words) || words.count == 0) continue;
+        enum config_id id = config_find(words.at[0]);
+        if (id == CONFIG_ROW_COUNT) continue;
+        buffer_append_format(out, "%s%s", *separator, config_rows[id].name);
+        if (config_rows[id].alias != NULL) buffer_append_format(out, " %s", config_rows[id].alias);
+        *separator = " ";
+    }
+    config_words_clear(&words);
+}
+
+void config_print_argument_names(struct buffer *out) {
+    const char *separator = "";
+    print_names(buffer_bytes(&startup.input), out, &separator);
+    print_names(buffer_bytes(&startup.arguments), out, &separator);
+}
+
 static void overwrite(char *text) {
     size_t size = strlen(text);
     memset(text, '\0', size);

@@ -24,6 +24,8 @@ void config_reload(struct config *config, const struct config_validator *validat
 
 /* Whether the command line or standard input has this directive, which then overrides the file. */
 bool config_is_in_arguments(enum config_id id);
+/* Appends the names and aliases of all such directives, with spaces between them. */
+void config_print_argument_names(struct buffer *out);
 
 /* Overwrites the values of secret directives among these arguments, which `ps` shows. */
 void config_hide_secrets(int count, char *const *arguments);

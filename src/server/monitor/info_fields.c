@@ -17,6 +17,7 @@
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/status.h"
+#include "src/server/config/config_file.h"
 #include "src/server/config/config_text.h"
 #include "src/server/config/daemon.h"
 #include "src/server/history/history.h"
@@ -117,6 +118,10 @@ static void print_executable(const struct info_facts *facts, struct buffer *out)
 static void print_config_file(const struct info_facts *facts, struct buffer *out) {
     printable_append(out, buffer_bytes(&facts->server->config_path));
 }
+static void print_config_arguments(const struct info_facts *facts, struct buffer *out) {
+    (void)facts;
+    config_print_argument_names(out);
+}
 static void print_supervised(const struct info_facts *facts, struct buffer *out) {
     const char *text = daemon_is_supervised(facts->config) ? "systemd" : "no";
     buffer_append_format(out, "%s", text);
@@ -194,6 +199,7 @@ static const struct info_field server_fields[] = {
     TEXT("executable", print_executable),
     TEXT("config_file", print_config_file),
     NUMBER("config_file_writable", config_file_writable),
+    TEXT("config_arguments", print_config_arguments),
     NUMBER("io_threads_active", io_threads_active),
     LINES(print_listeners),
 };

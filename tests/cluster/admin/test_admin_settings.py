@@ -90,6 +90,32 @@ def test_set_on_several_nodes():
         refuse(admin, "needs every node", "set", "timeout", "1")
 
 
+def test_command_line_overrides_the_file():
+    (node,) = with_files(1, ["--requirepass", "old", "--slave-priority", "5"]).nodes
+    start([node])
+    admin = Admin.of([node], REDISCLI_AUTH="old")
+    for name, warns in (("replica-priority", True), ("SLAVE-PRIORITY", True), ("timeout", False)):
+        expect("on the command line of 127.0.0.1" in succeed(admin, "set", name, "7"), warns, name)
+    succeed(admin, "password", "default", "--stdin", stdin="new")
+    output = succeed(admin, "password", "default", "--stdin", "--finish", stdin="new")
+    check("--requirepass on the command line" in output, output)
+
+
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+def test_interrupted_set():
+    with with_files(2) as members:
+        admin = Admin.of(members)
+        for request in range(1, 100):
+            words = ("set", "timeout", str(100 + request), "lfu-log-factor", str(100 + request))
+            if not admin.run_killed(request, *words):
+                break
+            succeed(admin, *words)
+            for node in members:
+                expect(re.findall(r"^(?:timeout|lfu-log-factor) (\d+)", node.config.read_text(), re.M), [words[2]] * 2,
+                       f"the file, before request {request}")
+
+
 def test_password_of_users_in_an_acl_file(directory):
     users = directory / "users.acl"
     users.write_text("user app on >old +@all\nuser gone off >old\n")

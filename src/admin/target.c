@@ -158,6 +158,9 @@ const struct target *target_open(const struct invocation *invocation) {
     else if (target.files.ca != NULL || target.files.certificate != NULL)
         misuse("use a URL with rediss://, or omit --cacert, --cert and their variables",
                "a certificate is given, but the connection would not use TLS");
+    for (const struct option_row *row = target_options; row->name != NULL; row++)
+        if (invocation_option(invocation, row->name) != NULL)
+            terminal_repeat_option(row->name, invocation_option(invocation, row->name));
     return &target;
 }
 

@@ -1,6 +1,7 @@
 /* terminal.c: see terminal.h. */
 #include "src/admin/terminal.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -31,6 +32,27 @@ const char *formatted(const char *format, ...) {
     return text;
 }
 
+static const char *repeated_options = "";
+
+void terminal_repeat_option(const char *name, const char *value) {
+    const char *word = "";
+    bool is_plain = true;
+    for (; *value != '\0'; value++) {
+        is_plain &= isalnum((unsigned char)*value) || strchr("/.:,@_-", *value) != NULL;
+        word = *value == '\'' ? formatted("%s'\"'\"'", word) : formatted("%s%c", word, *value);
+    }
+    repeated_options =
+        formatted(is_plain ? "%s %s %s" : "%s %s '%s'", repeated_options, name, word);
+}
+
+const char *terminal_advice(struct bytes text) {
+    struct buffer advice = {0};
+    text_add_options(text, repeated_options, &advice);
+    const char *kept = formatted("%.*s", SPAN(advice));
+    buffer_clear(&advice);
+    return kept;
+}
+
 static void print(FILE *file, const char *before, const char *text, const char *after) {
     struct buffer line = {0};
     printable_append(&line, bytes_of_text(text));
@@ -42,12 +64,12 @@ static void print(FILE *file, const char *before, const char *text, const char *
 void progress(const char *format, ...) {
     const char *text;
     FORMAT_ARGUMENTS(text, format);
-    print(stdout, "", text, "\n");
+    print(stdout, "", terminal_advice(bytes_of_text(text)), "\n");
 }
 
 static _Noreturn void end(int status, const char *cause, const char *next) {
     print(stderr, "hamok: ", cause, "\n");
-    print(stderr, "Next: ", next, "\n");
+    print(stderr, "Next: ", terminal_advice(bytes_of_text(next)), "\n");
     exit(status);
 }
 

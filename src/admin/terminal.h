@@ -4,10 +4,16 @@
 
 #include <stdbool.h>
 
+#include "base/bytes.h"
 #include "base/check.h"
 
 /* Formatted text that stays valid until the program ends. */
 PRINTF_LIKE(1, 2) const char *formatted(const char *format, ...);
+
+/* The hamok commands in later messages get this option, so that they reach the same cluster. */
+void terminal_repeat_option(const char *name, const char *value);
+/* The text with those options. */
+const char *terminal_advice(struct bytes text);
 
 /* One line on standard output, at once. */
 PRINTF_LIKE(1, 2) void progress(const char *format, ...);

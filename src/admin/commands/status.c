@@ -5,6 +5,7 @@
 #include "src/admin/core/report.h"
 #include "src/admin/setup.h"
 #include "src/admin/survey.h"
+#include "src/admin/terminal.h"
 
 static int run(const struct invocation *invocation) {
     const struct target *target = target_open(invocation);
@@ -12,11 +13,11 @@ static int run(const struct invocation *invocation) {
     if (target->setup != NULL) setup_find_outdated(target->setup, &view);
     struct verdict verdict = verdict_of(&view);
     struct buffer out = {0};
-    if (invocation_option(invocation, "--json") != NULL)
-        report_json(&view, &verdict, &out);
-    else
-        report_text(&view, &verdict, &out);
-    fwrite(out.data, 1, out.size, stdout);
+    bool is_json = invocation_option(invocation, "--json") != NULL;
+    (is_json ? report_json : report_text)(&view, &verdict, &out);
+    struct bytes text = buffer_bytes(&out);
+    if (!is_json) text = bytes_of_text(terminal_advice(text));
+    fwrite(text.data, 1, text.size, stdout);
     int status = verdict.exit_status;
     buffer_clear(&out);
     verdict_clear(&verdict);

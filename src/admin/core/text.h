@@ -3,7 +3,7 @@
  * Every result points into the given text. A value that is absent is empty. */
 #pragma once
 
-#include "base/bytes.h"
+#include "base/buffer.h"
 
 /* The arguments for "%.*s". */
 #define SPAN(bytes) (int)(bytes).size, (bytes).size == 0 ? "" : (bytes).data
@@ -25,3 +25,7 @@ struct bytes text_part(struct bytes list, const char *name);
 struct bytes text_directive(struct bytes lines, const char *name);
 /* Advances `info` to the next line "prefixN:value", where N is a number. */
 bool text_next_numbered(struct bytes *info, const char *prefix, struct bytes *value);
+
+/* Appends the advice to `out`, with the options at the end of each hamok command in it. Such a
+ * command follows a colon or is `hamok cli`, and ends with its clause. */
+void text_add_options(struct bytes advice, const char *options, struct buffer *out);

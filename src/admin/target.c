@@ -82,6 +82,14 @@ bool target_is_named(const struct invocation *invocation) {
     return false;
 }
 
+void target_default_to_localhost(const struct invocation *invocation) {
+    if (target_is_named(invocation)) return;
+    bool has_tls = setting(CA) != NULL || setting(CERTIFICATE) != NULL;
+    store(URL, has_tls ? "rediss://localhost:6379" : "redis://localhost:6379");
+    fprintf(stderr, "Without --setup or --url, the default is %s\n", setting(URL));
+    terminal_repeat_option("--url", setting(URL));
+}
+
 /* These three return whether the target uses TLS. */
 static bool use_url(struct target *target, bool is_option) {
     struct url url;

@@ -22,6 +22,8 @@ struct target {
 
 /* Whether the options, the environment or this machine's files name a cluster. */
 bool target_is_named(const struct invocation *invocation);
+/* If no cluster is named, names localhost:6379, like redis-cli. Not for commands that change it. */
+void target_default_to_localhost(const struct invocation *invocation);
 /* It contacts no server, and ends the program if the settings are wrong. Call it once. */
 const struct target *target_open(const struct invocation *invocation);
 /* How to reach a node. A witness of the set-up has its own password. */

@@ -23,6 +23,7 @@ static int run(const struct invocation *invocation) {
         misuse("write it like: --keep 7", "--keep needs a number from 1 on");
     if (invocation->arguments[0][0] == '\0')
         misuse("name the directory for the backups", "DIR is empty");
+    target_default_to_localhost(invocation);
     const struct target *target = target_open(invocation);
     struct address address = survey_data_node(target, true);
     if (target->socket != NULL) {

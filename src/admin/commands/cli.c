@@ -63,6 +63,7 @@ static struct address choose_node(const struct target *target, const char **word
 }
 
 static int run(const struct invocation *invocation) {
+    target_default_to_localhost(invocation);
     const struct target *target = target_open(invocation);
     struct address address = choose_node(target, invocation->arguments);
     const char *password = target_endpoint(target, &address).password;

@@ -32,8 +32,8 @@ static void print_overview(void) {
     print_options(target_options);
     print_options(general_options);
     puts("\nWithout --setup, --url, --socket or their variables, it uses ./hamok-setup, or else the"
-         "\nadmin socket of a local node. The password comes from the set-up, or from "
-         "REDISCLI_AUTH.");
+         "\nadmin socket of a local node. Without those, status, cli and backup use localhost:6379."
+         "\nThe password comes from the set-up, or from REDISCLI_AUTH.");
 }
 
 static void print_option_names(const struct option_row *row) {

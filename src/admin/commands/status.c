@@ -8,6 +8,7 @@
 #include "src/admin/terminal.h"
 
 static int run(const struct invocation *invocation) {
+    target_default_to_localhost(invocation);
     const struct target *target = target_open(invocation);
     struct view view = survey(target);
     if (target->setup != NULL) setup_find_outdated(target->setup, &view);

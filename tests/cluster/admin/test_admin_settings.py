@@ -322,6 +322,22 @@ def test_default_targets():
     expect(user(), "", "no other source after a failure")
 
 
+@pytest.mark.isolated
+def test_localhost():
+    """The case has its own network, and hides the directories of any real node."""
+    enter_network()
+    for path in filter(os.path.isdir, ("/var/lib/hamok", "/data")):
+        subprocess.run(["mount", "-t", "tmpfs", "tmpfs", path], check=True)
+        scope.on_exit(subprocess.run, ["umount", "-l", path])
+    start([nodes.Node(build.SERVER, 6379, scope.directory() + "/node", ["--requirepass", "hidden"])])
+    admin = Admin("-", REDISCLI_AUTH="hidden")
+    admin.target = ()
+    for words in (("status",), ("cli", "PING"), ("backup", "copies")):
+        done = admin.run(*words)
+        expect((done.returncode, done.stderr.count("default is redis://localhost:6379")), (0, 1), done)
+    refuse(admin, "no cluster is named", "set", "timeout", "1")
+
+
 def test_client_certificate(directory):
     subprocess.run([PROGRAM + "-certificates", directory / "tls"], check=True, capture_output=True)
     port, tls = nodes.free_port([]), directory / "tls"

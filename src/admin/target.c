@@ -122,9 +122,6 @@ static bool use_setup(struct target *target) {
 static bool use_socket(struct target *target) {
     target->seed_count = 1;
     snprintf(target->seeds[0].host, HOST_SIZE, "%s", target->socket);
-    /* A login would replace the admin socket's permissions with those of a user. */
-    const char *name = strrchr(formatted("/%s", target->socket), '/') + 1;
-    if (target->user == NULL && strcmp(name, "admin.sock") == 0) target->password = NULL;
     target->files = (struct tls_files){0};
     return false;
 }
@@ -160,6 +157,10 @@ const struct target *target_open(const struct invocation *invocation) {
     if (file != NULL) target.password = file_read_line(file);
     if (file != NULL && target.password == NULL)
         misuse("correct --password-file", "%s does not exist", file);
+    /* A login would replace the admin socket's permissions with those of a user. */
+    if (target.user == NULL && target.socket != NULL &&
+        strcmp(strrchr(formatted("/%s", target.socket), '/'), "/admin.sock") == 0)
+        target.password = NULL;
     if (target.user != NULL && target.password == NULL) target.password = "";
     if (has_tls)
         load_tls(&target);

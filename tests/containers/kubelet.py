@@ -110,11 +110,13 @@ class Pod(threading.Thread):
         for mount in self.container_spec["volumeMounts"]:
             options["files" if mount.get("readOnly") else "volumes"][mount["mountPath"]] = sources[mount["name"]]
         environment = {"KUBERNETES_SERVICE_HOST": "198.19.0.1"}
+
+        def expand(text):
+            return re.sub(r"\$\((\w+)\)", lambda match: environment[match[1]], text)
         for variable in self.container_spec.get("env", []):
-            assert variable["valueFrom"]["fieldRef"]["fieldPath"] == "metadata.name"
-            environment[variable["name"]] = self.name
-        arguments = [re.sub(r"\$\((\w+)\)", lambda match: environment[match[1]], argument)
-                     for argument in self.container_spec["args"]]
+            assert "value" in variable or variable["valueFrom"]["fieldRef"]["fieldPath"] == "metadata.name"
+            environment[variable["name"]] = expand(variable.get("value", self.name))
+        arguments = list(map(expand, self.container_spec["args"]))
         security = self.spec["securityContext"]
         server = self.kubelet.servers.get(self.container_spec["image"])
         if server:

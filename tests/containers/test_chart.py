@@ -2,6 +2,7 @@
 import copy
 import itertools
 import json
+import re
 import subprocess
 
 import pytest
@@ -292,6 +293,14 @@ def test_announce_as_master():
     run("kubectl", "annotate", "configmap", "hamok-new", "hamok/announce-as-master-")
     for _ in range(2):
         check(not release("upgrade", "hamok-new", {}), "an upgrade of an older release does not add it")
+
+
+def test_variables_of_the_program():
+    for values, wanted in (({}, "URL PASSWORD_FILE"), ({"auth": {"enabled": False}}, "URL"),
+                           (EVERYTHING, "URL PASSWORD_FILE CACERT CERT KEY"),
+                           ({"image": {"repository": "localhost/hamok", "tag": "0.23.0"}}, "")):
+        done = helm("template", "--show-only", "templates/statefulset.yaml", CHART, values=values)
+        expect((done.returncode, re.findall(r"name: HAMOK_(\w+)", done.stdout)), (0, wanted.split()), done.stderr)
 
 
 def test_restarts():

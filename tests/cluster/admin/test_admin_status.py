@@ -37,6 +37,7 @@ def test_single_node():
         await_text(each, 0, "Healthy: a single node")
         expect(each.run("cli", "ECHO", "-h").stdout, "-h\n", "cli")
         expect_backup(each, 1)
+    expect(local.run("cli", "ACL", "WHOAMI", HAMOK_PASSWORD_FILE=__file__).stdout, "(admin-socket)\n", "no login")
     await_text(Admin.of([node], REDISCLI_AUTH="wrong"), 2, "WRONGPASS", "Next: check the user")
     done = Admin("--url", f"redis://:secret@127.0.0.1:{node.address[1]}").run("status")
     check(done.returncode == 2 and "REDISCLI_AUTH" in done.stderr and "secret" not in done.stderr, done)

@@ -134,6 +134,19 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            {{- /* For the program hamok. Older images lack it, so their pods need not restart for this. */}}
+            {{- if or .Values.image.digest (not (regexMatch `^v?0\.(1[0-9]|2[0-3])\.[0-9]` .Values.image.tag)) }}
+            - name: HAMOK_URL
+              value: {{ ternary "rediss" "redis" .Values.tls.enabled }}://$(POD_NAME).{{ include "hamok.domain" . }}
+            {{- if .Values.auth.enabled }}
+            - {name: HAMOK_PASSWORD_FILE, value: /etc/hamok/password}
+            {{- end }}
+            {{- if .Values.tls.enabled }}
+            - {name: HAMOK_CACERT, value: /etc/hamok/ca.crt}
+            - {name: HAMOK_CERT, value: /etc/hamok/tls.crt}
+            - {name: HAMOK_KEY, value: /etc/hamok/tls.key}
+            {{- end }}
+            {{- end }}
           ports:
             - {name: redis, containerPort: 6379}
             {{- with include "hamok.secondPortName" . }}

@@ -139,12 +139,14 @@ void membership_remove(struct membership *cluster, const struct address *address
 static const char *set_list(const struct membership *cluster, const char *list, const char **left) {
     const struct view *view = &cluster->view;
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
-        bool is_set = can_store(node) && answer_field(node->answer, "config_file").size > 0;
+        bool is_set = can_store(node) && answer_field(node->answer, "config_file").size > 0 &&
+                      !rewrite_is_overridden(node, "cluster") &&
+                      !rewrite_is_overridden(node, "join");
         const char *error =
             is_set
                 ? request_try(&cluster->target, node, WORDS("CONFIG", "SET", "cluster", list)).error
                 : NULL;
-        if (error != NULL && members_works(node) && strstr(error, "--join") == NULL)
+        if (error != NULL && members_works(node))
             return formatted("%s has not taken the list of members: %s", node->name, error);
         if (node->is_voter && (!is_set || error != NULL))
             *left = formatted("%s %s", *left, node->name);

@@ -73,13 +73,16 @@ void rewrite_all(const struct target *target, const struct view *view, const str
              "the change is in force, but CONFIG REWRITE failed on%s", failures);
 }
 
+bool rewrite_is_overridden(const struct node *node, const char *name) {
+    struct bytes names = answer_field(node->answer, "config_arguments");
+    return strstr(formatted(" %.*s ", SPAN(names)), formatted(" %s ", name)) != NULL;
+}
+
 void rewrite_warn(const struct view *view, const char *name) {
     const char *overridden = "";
     const struct node *without_file = NULL;
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
-        const char *given =
-            formatted(" %.*s ", SPAN(answer_field(node->answer, "config_arguments")));
-        if (strstr(given, formatted(" %s ", name)) != NULL)
+        if (rewrite_is_overridden(node, name))
             overridden = formatted("%s %s", overridden, node->name);
         if (!has_file(node)) without_file = node;
     }

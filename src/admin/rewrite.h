@@ -16,5 +16,7 @@ const struct node *rewrite_check(const struct target *target, const struct view 
  * still tries the others, and then ends the program. */
 void rewrite_all(const struct target *target, const struct view *view, const struct node *except);
 
+/* Whether the command line of a node that has answered has this directive. */
+bool rewrite_is_overridden(const struct node *node, const char *name);
 /* Warns of the nodes whose next start will not take this directive from their file. */
 void rewrite_warn(const struct view *view, const char *name);

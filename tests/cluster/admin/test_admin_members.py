@@ -14,7 +14,7 @@ import pytest
 from harness import build, nodes, scope, web
 from harness.admin import PROGRAM, Admin, SetUp, enter_network
 from harness.checks import check, expect
-from harness.config_files import use_file
+from harness.config_files import use_file, with_files
 from harness.process import Process
 from harness.waits import await_fact
 
@@ -108,6 +108,14 @@ def test_witness_with_named_users():
     check(str(witness.do("CONFIG", "GET", "raft-secret")).startswith("-NOAUTH"), "it needs a login")
     expect_run(admin, 0, "All nodes have the new secret", "rotate-secret")
     expect_run(admin, 0, "accepts the new password too", "password", "boss")
+
+
+def test_list_on_the_command_line():
+    cluster = with_files(2)
+    names = [f"127.0.0.1:{node.address[1]}" for node in cluster.nodes]
+    cluster.nodes[0].command += ["--cluster", ",".join(names)]
+    with cluster as members:
+        expect_run(Admin.of(members), 0, f"not stored on {names[0]} (", "add", names[1])
 
 
 @pytest.mark.cluster(nodes=3)

@@ -87,6 +87,9 @@ static void end_writing(struct saver *saver) {
     if (saver->is_put_off) {
         saver->is_put_off = false;
         replica_snapshot_put_off(server->replica);
+        /* The save starts over, because the data may be incomplete by the next snapshot. */
+        if (saver->is_for_save) replica_snapshot_ask(server->replica);
+        saver->is_for_save = false;
         return;
     }
     saver->was_put_off = false;

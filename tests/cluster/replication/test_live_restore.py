@@ -124,6 +124,32 @@ def test_no_file_gets_the_missing_data(directory):
         expect([restore(client, exported), client.ask("GET old")], ["+OK", "1"], "the data from the history")
 
 
+def test_a_running_save_does_not_start_again_on_the_missing_data():
+    """A snapshot that would keep too much of the deleted data is abandoned, and another one follows."""
+    with nodes.Cluster(build.SERVER, 1, ["--raft-snapshot-memory", "1mb"]) as (node,):
+        client, dump = Connection(node), pathlib.Path(node.directory, "dump.rdb")
+        client.do("EVAL", "for i = 1, 2000 do redis.call('set', i, ARGV[1]) end", 0, os.urandom(20000))
+        expect(client.ask("SAVE"), "+OK", "SAVE")
+        with Connection(node) as restorer:
+            restore_id = restorer.do("RAFT", "RESTORE", "BEGIN", 100)
+            client.ask("BGSAVE")
+            client.ask("RAFT BARRIER")
+            expect(send(restorer, restore_id, b"REDIS0009"), "+OK", "the first piece")
+        await_fact(lambda: client.info_fields("restore_state", "rdb_bgsave_in_progress") == ["incomplete", "0"],
+                   "the restore and the save end")
+        check(b"\nkeys: 2000\n" in tool("--check-dump", dump).stdout, "the dump has the old data")
+
+
+def test_a_running_save_starts_again_after_flushall():
+    with nodes.Cluster(build.SERVER, 1, ["--raft-snapshot-memory", "1mb"]) as (node,):
+        client, dump = Connection(node), pathlib.Path(node.directory, "dump.rdb")
+        client.do("EVAL", "for i = 1, 2000 do redis.call('set', i, ARGV[1]) end", 0, os.urandom(20000))
+        for command in ("BGSAVE", "RAFT BARRIER", "FLUSHALL"):
+            client.ask(command)
+        await_fact(lambda: client.info("rdb_bgsave_in_progress") == "0", "the save ends")
+        expect([client.info("rdb_last_bgsave_status"), tool("--check-dump", dump).returncode], ["ok", 0], "the save")
+
+
 def test_recover_in_the_middle_of_the_file():
     with nodes.Cluster(build.SERVER, 1) as (node,):
         client = Connection(node)

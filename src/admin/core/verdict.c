@@ -199,6 +199,12 @@ static void judge_source(struct verdict *verdict, const struct answer *reporter)
     else if (text_is(state, "loading"))
         append(add(verdict, SEVERITY_STOPPED, "the cluster is loading the data of %s", source),
                "wait. If this lasts, check that Redis, and source_error in INFO replication");
+    else if (!text_is(state, "streaming") && answer_number(reporter, "loading") == 1 &&
+             text_is(answer_field(reporter, "raft_state"), "up"))
+        append(add(verdict, SEVERITY_STOPPED,
+                   "a full sync from %s has deleted the data, and has not finished (%.*s)", source,
+                   SPAN(error)),
+               "remove that cause, or accept an empty database: hamok cli REPLICAOF NO ONE FORCE");
     else
         append(add(verdict, SEVERITY_NO_WRITES, "the cluster is not in sync with %s (%.*s%s%.*s)",
                    source, SPAN(state), error.size > 0 ? ": " : "", SPAN(error)),

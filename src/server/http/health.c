@@ -42,6 +42,10 @@ static const struct health source_cases[] = {
     [HEALTH_SOURCE_LOADING] =
         {"starting", "The cluster is loading the data of its Redis source.",
          "No action is needed. Clients receive -LOADING until it has finished.", ""},
+    [HEALTH_SOURCE_INCOMPLETE] =
+        {"critical", "A full sync from Redis has deleted the data, and has not finished.",
+         "Clients receive -LOADING until a sync completes. Read source_error in INFO replication.",
+         "start/migrate-without-downtime.md"},
     [HEALTH_SOURCE_DOWN] = {"warning", "The link to the Redis source is down.",
                             "Read source_error in INFO replication. The cluster keeps retrying.",
                             "start/migrate-without-downtime.md"},
@@ -714,7 +718,7 @@ struct health health_assess(const struct health_facts *facts) {
                                "full, so writes that add data are refused");
     if (facts->is_out_of_memory) return describe_maxmemory(facts);
     if (facts->source == HEALTH_SOURCE_STOPPED || facts->source == HEALTH_SOURCE_LOADING ||
-        facts->source == HEALTH_SOURCE_CUT_OVER_STUCK)
+        facts->source == HEALTH_SOURCE_INCOMPLETE || facts->source == HEALTH_SOURCE_CUT_OVER_STUCK)
         return source_cases[facts->source];
     if (facts->replaces_files) return witness_corruption;
     if (facts->held_witnesses != 0) return describe_held_witness(facts);

@@ -169,14 +169,14 @@ static enum health_source source_health(const struct source_state *source) {
     if (!source_is_followed(source)) return HEALTH_SOURCE_NONE;
     if (source_is_changing_roles(source))
         return source->error[0] == '\0' ? HEALTH_SOURCE_CUT_OVER : HEALTH_SOURCE_CUT_OVER_STUCK;
+    if (source->phase == SOURCE_LOADING) return HEALTH_SOURCE_LOADING;
+    if (source->is_incomplete) return HEALTH_SOURCE_INCOMPLETE;
     if (source->phase == SOURCE_STOPPED) return HEALTH_SOURCE_STOPPED;
-    if (source->phase == SOURCE_LOADING && source->is_linked) return HEALTH_SOURCE_LOADING;
     return source_link_is_up(source) ? HEALTH_SOURCE_UP : HEALTH_SOURCE_DOWN;
 }
 
 /* A witness is told the source's phase, but not the state of the link. */
 static enum health_source reported_source_health(const struct source_state *source) {
-    if (source->phase == SOURCE_LOADING) return HEALTH_SOURCE_LOADING;
     enum health_source health = source_health(source);
     return health == HEALTH_SOURCE_DOWN ? HEALTH_SOURCE_UNKNOWN_LINK : health;
 }

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from harness import build, nodes, programs, scope
+from harness import build, nodes, programs, scope, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
@@ -206,7 +206,7 @@ def accept_psync(listener):
 
 
 def test_truncated_file():
-    with nodes.Cluster(build.SERVER, 1) as (node,), socket.create_server(("127.0.0.1", 0)) as listener:
+    with web.cluster(build.SERVER, 1) as (node,), socket.create_server(("127.0.0.1", 0)) as listener:
         client = Connection(node)
         client.do("REPLICAOF", *listener.getsockname())
         with accept_psync(listener) as connection:
@@ -216,6 +216,7 @@ def test_truncated_file():
             expect([info(client, "persistence")["loading"], client.ask("ROLE")[3]], ["1", "sync"], "INFO and ROLE")
             for command in ("GET k", "RAFT VERIFY"):
                 check(client.ask(command).startswith("-LOADING"), f"{command} while loading")
+            await_fact(lambda: "is loading the data" in web.summary(node), "the status page shows the sync")
             node.process.terminate()
             expect(node.process.wait(PATIENCE_SECONDS), 0, "a shutdown while loading")
         done = subprocess.run([build.SERVER, "--export", f"{node.directory}.rdb", "--dir", node.directory],
@@ -227,6 +228,7 @@ def test_truncated_file():
         client.ask("REPLCONF rdb-only 1")
         for command in ("DBSIZE", "BGSAVE", "SYNC"):
             check(client.ask(command).startswith("-LOADING"), f"{command} after the broken sync")
+        await_fact(lambda: "has deleted the data" in web.summary(node), "the status page shows the loss")
         check("FORCE" in client.ask("REPLICAOF NO ONE"), "the form that Sentinel sends is refused")
         expect([client.ask("REPLICAOF NO ONE FORCE"), client.ask("DBSIZE")], ["+OK", 0], "the partial data is dropped")
 

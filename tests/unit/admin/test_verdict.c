@@ -26,6 +26,8 @@ static const struct {
     {"", "tls_certificate_expires:864000", "", "", 1, "10 days left"},
     {"source_state:streaming\nmaster_link_status:up", "", "", "", 0, "hamok cut-over"},
     {"source_state:stopped\nsource_error:\033[2J", "", "", "", 2, "stopped: \\x1b[2J"},
+    {"source_state:connecting\nloading:0", "", "", "", 2, "Refusing writes: the cluster is not in"},
+    {"source_state:connecting\nloading:1", "", "", "", 2, "Not serving: a full sync from Redis"},
     {"restore_state:none\nrestore_result:failed", "", "", "", 0, "Healthy"},
     {"restore_state:paused\nrestore_result:running", "", "", "", 2, "Refusing writes: a restore"},
     {"restore_state:incomplete\nrestore_result:running", "", "", "", 2, "is loading its file"},

@@ -19,6 +19,7 @@ static const struct {
     {"raft_memory_limit_bytes:0", "", "memory_bytes: 1001", ""},
     {"", "disk_free_bytes:200", "bytes: 100", ""},
     {"", "disk_free_bytes:199", "bytes: 100", "of disk space, and b has"},
+    {"restore_state:incomplete", "disk_free_bytes:199", "bytes: 100", ""},
     {"disk_free_bytes:0\nraft_history_bytes:150\nraft_log_bytes:50", "", "bytes: 100", ""},
     {"disk_free_bytes:200\nsnapshot_bytes:201", "", "bytes: 1", "of disk space, and a has"},
 };

@@ -101,22 +101,23 @@ const char *dump_check(const char *path, bool is_relaxed, bool (*keep_alive)(voi
     return facts;
 }
 
-static void list_left_out(struct bytes facts, const char *kind) {
+static void list_left_out(struct bytes facts, const char *kind, const char *present) {
     struct buffer names = {0};
     for (struct bytes line; text_split(&facts, '\n', &line);)
-        if (text_skip(&line, kind) && text_skip(&line, ": "))
+        if (text_skip(&line, kind) && text_skip(&line, ": ") &&
+            strstr(present, formatted("\n%s: %.*s\n", kind, SPAN(line))) == NULL)
             buffer_append_format(&names, "%s%.*s", names.size > 0 ? ", " : "", SPAN(line));
-    if (names.size > 0) progress("The file's %ss are not restored: %.*s", kind, SPAN(names));
+    if (names.size > 0) progress("These %ss of the file are not restored: %.*s", kind, SPAN(names));
     buffer_clear(&names);
 }
 
-void dump_describe(const char *path, struct bytes facts) {
+void dump_describe(const char *path, struct bytes facts, const char *present) {
     progress("%s has %.*s keys, %.*s function libraries and %.*s search indexes.", path,
              SPAN(text_field(facts, "keys")), SPAN(text_field(facts, "functions")),
              SPAN(text_field(facts, "indexes")));
     int64_t expired = text_number(text_field(facts, "expired_keys"));
     if (expired > 0) progress("%lld more keys have expired.", (long long)expired);
-    list_left_out(facts, "user");
-    list_left_out(facts, "setting");
-    list_left_out(facts, "feed");
+    progress("The cluster keeps its own users, settings and feeds.");
+    list_left_out(facts, "user", present);
+    list_left_out(facts, "feed", present);
 }

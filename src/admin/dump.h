@@ -14,8 +14,9 @@ void dump_check_kind(const char *path);
 /* The output of hamok-server --check-dump, or NULL if that has printed an error. `keep_alive` is as
  * for program_run_while(). */
 const char *dump_check(const char *path, bool is_relaxed, bool (*keep_alive)(void));
-/* Shows what these facts say about the file, and what of it a restore leaves out. */
-void dump_describe(const char *path, struct bytes facts);
+/* Shows what these facts say about the file, and names its users and feeds that are not among
+ * `present`, which has the cluster's in the same form, each line between two line feeds. */
+void dump_describe(const char *path, struct bytes facts, const char *present);
 
 /* The newest backup of hamok-backup in the directory, or NULL. */
 const char *dump_newest_backup(const char *directory);

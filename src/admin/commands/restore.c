@@ -36,6 +36,7 @@ static struct {
     struct view view;     /* at the start */
     const char *folder;   /* for safety backups, and the copy of an input that is no file */
     bool is_relaxed;      /* rdb-version-check */
+    const char *present;  /* the cluster's users and feeds, for dump_describe() */
     struct address leader;
     struct connection *connection;
     int64_t id;         /* of the last BEGIN, or 0 */
@@ -280,6 +281,21 @@ static void check_cluster(const struct node *leader, struct bytes facts) {
         fail(obstacle.next, "%s", obstacle.text);
 }
 
+/* Each element of the reply is a name, or a list of fields that begins with the name's. */
+static const char *list_names(const char *kind, const char *const *request) {
+    const redisReply *reply = call(request);
+    struct buffer lines = {0};
+    for (size_t i = 0; reply != NULL && i < reply->elements; i++) {
+        const redisReply *name = reply->element[i];
+        if (name->elements > 1) name = name->element[1];
+        if (name->type == REDIS_REPLY_STRING)
+            buffer_append_format(&lines, "%s: %s\n", kind, name->str);
+    }
+    const char *text = formatted("\n%.*s", SPAN(lines));
+    buffer_clear(&lines);
+    return text;
+}
+
 /* Returns the leader. */
 static const struct node *open_cluster(const struct invocation *invocation) {
     restore.target = *target_open(invocation);
@@ -301,6 +317,8 @@ static const struct node *open_cluster(const struct invocation *invocation) {
     restore.is_relaxed =
         reply != NULL && reply->elements == 2 &&
         text_is(bytes_of(reply->element[1]->str, reply->element[1]->len), "relaxed");
+    const char *users = list_names("user", WORDS("ACL", "USERS"));
+    restore.present = formatted("%s%s", users, list_names("feed", WORDS("RAFT", "FEED", "LIST")));
     disconnect();
     return leader;
 }
@@ -345,7 +363,7 @@ static void check_and_ask(const struct invocation *invocation, const struct node
              "the file cannot be restored, and nothing was changed");
     struct bytes facts = bytes_of_text(output);
     check_cluster(leader, facts);
-    dump_describe(path, facts);
+    dump_describe(path, facts, restore.present);
     for (size_t i = 0; i < restore.view.node_count; i++)
         if (restore.view.nodes[i].answer == NULL)
             progress("The disk of %s was not checked, because that node cannot be asked.",

@@ -8,12 +8,10 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "base/number.h"
 #include "src/server/config/config_text.h"
 #include "src/server/os/clock.h"
 #include "src/server/os/file_access.h"
 #include "src/server/peer/identity.h"
-#include "storages/core/keyspace/settings_table.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/rdb/rdb_format.h"
@@ -23,7 +21,6 @@
 struct dump_check {
     const char *name;
     struct storages *storages; /* gets the functions and search indexes */
-    struct storages_settings defaults;
     struct rdb_reader *reader;
     uint64_t keys, memory_bytes;
     unsigned highest_db;
@@ -105,20 +102,6 @@ static void print_dump_feeds(const struct dump_check *check) {
     feeds_clear(&feeds);
 }
 
-static void print_dump_settings(const struct dump_check *check) {
-    struct buffer field = {0};
-    for (uint32_t i = 0; settings_name(i) != NULL; i++) {
-        struct bytes text;
-        int64_t value;
-        field.size = 0;
-        buffer_append_format(&field, RDB_AUX_SETTING "%s", settings_name(i));
-        if (rdb_reader_find_pair(check->reader, buffer_bytes(&field), &text) &&
-            number_parse_i64(text, &value) && value != settings_value(&check->defaults, i))
-            print_named("setting", bytes_of_text(settings_name(i)));
-    }
-    buffer_clear(&field);
-}
-
 static void print_findings(const struct dump_check *check) {
     struct rdb_read_statistics statistics = rdb_reader_statistics(check->reader);
     printf("bytes: %" PRIu64 "\nkeys: %" PRIu64 "\nexpired_keys: %" PRIu64
@@ -128,7 +111,6 @@ static void print_findings(const struct dump_check *check) {
            check->highest_db, libraries_count(storages_libraries(check->storages)),
            schemas_count(check->storages), statistics.missing_slots > 0 ? "yes" : "no");
     print_dump_users(check);
-    print_dump_settings(check);
     print_dump_feeds(check);
 }
 
@@ -143,7 +125,6 @@ int check_dump_main(int count, char **arguments) {
     uint64_t hash_seed;
     entropy_fill(&hash_seed, sizeof(hash_seed));
     struct dump_check check = {.name = arguments[0], .storages = storages_create(hash_seed)};
-    check.defaults = *storages_settings(check.storages);
     check.reader = rdb_reader_create(&(struct rdb_read_options){.storages = check.storages,
                                                                 .mode = RDB_IMPORT,
                                                                 .now_ms = (int64_t)wall_clock_ms(),

@@ -21,7 +21,7 @@ from harness.nodes import RedisServer
 from harness.waits import await_fact
 
 KEYS = 1500
-BEGIN, FIRST_PIECE, SECOND_PIECE = 4, 6, 7  # the numbers of these requests
+BEGIN, FIRST_PIECE, SECOND_PIECE = 7, 9, 10  # the numbers of these requests
 
 
 def dump_of_redis(script, *arguments):
@@ -89,6 +89,18 @@ def test_restore_and_undo(node, dump):
     local = Admin("--socket", node.directory + "/admin.sock")
     expect_run(local.run("restore", safety.parent, "--yes"), 0, "has 1 keys")
     expect(node.do("KEYS", "*"), ["old"], "the earlier data")
+
+
+def test_only_the_users_and_feeds_that_the_cluster_lacks_are_named(node):
+    for name in ("kept", "gone"):
+        node.do("ACL", "SETUSER", name)
+        node.do("RAFT", "FEED", "CREATE", name, "MATCH", "none", "MAXLEN", 1)
+    node.do("SAVE")
+    node.do("ACL", "DELUSER", "gone")
+    node.do("RAFT", "FEED", "DROP", "gone")
+    done = expect_run(Admin.of([node]).run("restore", os.path.join(node.directory, "dump.rdb")), 1, "--yes")
+    expect(re.findall(r"(\w+) of the file are not restored: (.*)", done.stdout), [("users", "gone"), ("feeds", "gone")],
+           "the names")
 
 
 def test_refusals(node, dump):
@@ -245,7 +257,7 @@ def test_undo_on_a_setup():
                               env={**setup.environment, "PATH": f"{os.path.dirname(PROGRAM)}:{os.environ['PATH']}"})
     refusal = expect_run(shell("hamok restore --before-flush", scope.directory()), 1, "no set-up directory")
     pipe = re.search("run: (ssh .*)", refusal.stderr)[1]
-    expect_run(shell(pipe + " --yes", os.path.dirname(setup.path)), 0, "removed 1 keys", "default, admin, app")
+    expect_run(shell(pipe + " --yes", os.path.dirname(setup.path)), 0, "removed 1 keys")
     expect(setup.run("cli", "-h", "b.example", "GET", "old").stdout, "1\n", "the data")
     setup.await_health("healthy")
     for path in data.values():

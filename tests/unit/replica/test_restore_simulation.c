@@ -6,7 +6,8 @@
  * checks:
  *
  *   - a read on any node gets an error, or all of a good generation that is not outdated;
- *   - every acknowledged write is in the backup that was taken after BEGIN, or in the last data;
+ *   - every acknowledged write stays until its data is replaced, and is then in the backup that was
+ *     taken after BEGIN;
  *   - a node's restore_result agrees with its data;
  *   - after the faults, a restore completes, and the nodes are equal.
  *
@@ -73,9 +74,11 @@ struct world {
 /* How often each situation occurred in all runs. */
 static struct {
     uint64_t kills[RESTORE_PHASES], results[RESTORE_RESULTS], reads, refusals, installs, full_disks;
+    uint64_t backups_of_writes, witness_leads, blackouts;
 } seen;
 
 static uint32_t planted, witness;
+static bool backs_up_early; /* an injected bug of the operator: its backup precedes BEGIN */
 static bool has_booted[NODES_MAX + 1];
 
 static void configure(struct replica_config *config) {
@@ -197,7 +200,11 @@ static void run_writer(struct world *world) {
     const char *answer = take_answer(world, &world->writer);
     if (answer != NULL && answer[0] == ':') {
         int64_t value = strtoll(answer + 1, NULL, 10);
-        raise_to(&world->generations[value / COUNTER_STEP].acknowledged, value);
+        struct generation *generation = &world->generations[value / COUNTER_STEP];
+        if (value <= generation->acknowledged) fail(world, "an acknowledged write was undone");
+        if (value / COUNTER_STEP < world->writer.at_least)
+            fail(world, "a write went into data that had been replaced");
+        raise_to(&generation->acknowledged, value);
     }
     if (!world->is_done && is_ready(world, &world->writer))
         ask(world, &world->writer, "INCR n\r\n", 1);
@@ -244,6 +251,8 @@ static void begin_restore(struct world *world) {
     char request[64];
     (void)snprintf(request, sizeof(request), "RAFT RESTORE BEGIN %zu\r\n", admin->file.size);
     ask(world, &admin->asker, request, 1);
+    struct generation *present = &world->generations[world->visible];
+    if (backs_up_early) present->in_backup = present->acknowledged;
     admin->task = OPERATOR_BEGINS;
     admin->sent = 0;
 }
@@ -269,7 +278,8 @@ static void take_operator_answer(struct world *world, const char *answer) {
     struct admin *admin = &world->admin;
     if (admin->task == OPERATOR_BACKS_UP) {
         int64_t value = strtoll(answer + 1, NULL, 10);
-        if (answer[0] == ':') raise_to(&world->generations[value / COUNTER_STEP].in_backup, value);
+        if (answer[0] == ':' && !backs_up_early)
+            raise_to(&world->generations[value / COUNTER_STEP].in_backup, value);
         if (answer[0] == ':' || strncmp(answer, "-LOADING", 8) == 0)
             admin->task = OPERATOR_SENDS;
         else
@@ -323,13 +333,9 @@ static void drop_client_of(struct world *world, struct asker *asker, uint32_t id
     if (asker->client != NULL && asker->client->node == id) hang_up(world, asker);
 }
 
-static void strike(struct world *world, uint32_t id) {
-    if (world->healed_step[id] != 0) return;
+static void cut_power(struct world *world, uint32_t id) {
+    if (world->box.replicas.replicas[id] == NULL) return;
     world->healed_step[id] = world->step + 1 + below(world, 150);
-    if (world->box.replicas.count > 1 && one_in(world, 3)) {
-        world->box.replicas.cut[id] = true;
-        return;
-    }
     seen.kills[restore_box_state(&world->box, id)->phase]++;
     seen.installs += replica_statistics(world->box.replicas.replicas[id])->snapshots_installed;
     for (size_t i = 0; i < READERS; i++)
@@ -337,6 +343,22 @@ static void strike(struct world *world, uint32_t id) {
     drop_client_of(world, &world->writer, id);
     drop_client_of(world, &world->admin.asker, id);
     restore_box_kill(&world->box, id);
+}
+
+/* A partition or a power loss of this node, or sometimes a power loss of all nodes. */
+static void strike(struct world *world, uint32_t id) {
+    uint32_t count = world->box.replicas.count;
+    if (world->healed_step[id] != 0) return;
+    if (count > 1 && one_in(world, 3)) {
+        world->healed_step[id] = world->step + 1 + below(world, 150);
+        world->box.replicas.cut[id] = true;
+    } else if (count > 1 && one_in(world, 6)) {
+        seen.blackouts += restore_box_state(&world->box, id)->phase == RESTORE_LOADING;
+        for (uint32_t node = 1; node <= count; node++)
+            cut_power(world, node);
+    } else {
+        cut_power(world, id);
+    }
 }
 
 static void heal(struct world *world, uint32_t id) {
@@ -378,6 +400,8 @@ static void check_node(struct world *world, uint32_t id) {
     if (!has_data(world, id)) return;
     const struct restore_state *state = restore_box_state(&world->box, id);
     seen.results[state->result]++;
+    seen.witness_leads += witness != 0 && state->phase != RESTORE_NONE &&
+                          replica_box_leader(&world->box.replicas) == witness;
     if (state->id != world->generations[world->offered].id || state->id == 0) return;
     int64_t keys = (int64_t)storages_db_size(replica_storages(replica), 0);
     bool has_file = state->phase == RESTORE_NONE && keys == BASE + world->offered;
@@ -394,9 +418,11 @@ static bool has_converged(struct world *world) {
     for (uint32_t id = 1; id <= world->box.replicas.count; id++)
         if (id != witness && replica_full_digest(replicas[id]) != replica_full_digest(replicas[1]))
             fail(world, "the nodes' states differ");
-    for (int64_t i = 0; i < world->offered; i++)
+    for (int64_t i = 0; i < world->offered; i++) {
+        seen.backups_of_writes += world->generations[i].acknowledged > 0;
         if (world->generations[i].acknowledged > world->generations[i].in_backup)
             fail(world, "an acknowledged write is missing from the backup");
+    }
     return true;
 }
 
@@ -484,8 +510,12 @@ Test(restore_simulation, shows_old_data_new_data_or_an_error) {
         const char *failure = simulate(seed);
         cr_assert_null(failure, "seed %" PRIu64 ": %s", seed, failure);
     }
+    if (count < 6) return;
+    cr_expect(seen.reads > 0 && seen.refusals > 0 && seen.backups_of_writes > 0);
     if (count < 40) return;
-    cr_expect(seen.reads > 0 && seen.refusals > 0 && seen.installs > 0 && seen.full_disks > 0);
+    cr_expect(seen.installs > 0 && seen.full_disks > 0);
+    cr_expect(seen.witness_leads > 0, "no witness led during a restore");
+    cr_expect(seen.blackouts > 0, "no power loss of all nodes during a load");
     for (enum restore_phase phase = 0; phase < RESTORE_PHASES; phase++)
         cr_expect(seen.kills[phase] > 0, "no crash in the state %s", restore_phase_name(phase));
     for (enum restore_result result = 0; result < RESTORE_DISCARDED; result++)
@@ -496,21 +526,24 @@ Test(restore_simulation, shows_old_data_new_data_or_an_error) {
 Test(restore_simulation, finds_the_injected_bugs) {
     enum { SEEDS_MAX = 50 };
     static const struct {
-        enum source_planted bug;
+        enum source_planted bug; /* 0: backs_up_early */
         const char *symptom;
     } cases[] = {
         {SOURCE_PLANTED_RESUME_EMPTY, "a read saw an empty or partial database"},
         {SOURCE_PLANTED_REPLY_EARLY, "a read saw data that had been replaced"},
+        {0, "an acknowledged write is missing from the backup"},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         uint64_t seed = 0;
         const char *failure = NULL;
         planted = cases[i].bug;
+        backs_up_early = planted == 0;
         while ((failure == NULL || strcmp(failure, cases[i].symptom) != 0) && seed < SEEDS_MAX)
             failure = simulate(++seed);
         cr_expect_str_eq(failure == NULL ? "nothing" : failure, cases[i].symptom,
                          "bug %d, seed %" PRIu64 ": %s", cases[i].bug, seed, failure);
         planted = 0;
+        backs_up_early = false;
         cr_expect_null(simulate(seed), "seed %" PRIu64 " fails without the bug", seed);
     }
 }

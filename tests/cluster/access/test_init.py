@@ -63,7 +63,6 @@ REFUSED = [
     ([*THREE, "--sentinel", "cache"], 2, "--sentinel=cache"),
     (["--sentinel=a\nport 1", "a"], 2, "a master name has only"),
     (["--add", "a", "--client-name", "b"], 2, "use --renew --client-name"),
-    (["a", "b", "c", "--client-name", "B"], 1, "one of the machines"),
 ]
 # Arguments, the folders that they create, and the master name.
 UNDERSTOOD = [
@@ -87,6 +86,7 @@ ADVICE = [
     ("a b c", [ONE_MACHINE, "--renew --client-name NAME"]),
     ("--sentinel a b --witness c", [ONE_MACHINE, "addresses of a b,", "--renew --client-name NAME", "sentinelTLS"]),
     ("--no-tls --sentinel --client-name all a b --witness c", ["give all the addresses of: a b\n"]),
+    ("a b c --client-name B", [ONE_MACHINE, "@b:6379/0"]),
 ]
 
 

@@ -176,13 +176,16 @@ static const char *describe_wait(const struct move *move, enum copy_state state)
                                  text_number(text_field(ours, "slave_repl_offset"))));
 }
 
-static const char *advise(enum copy_state state, const char *cause) {
+/* With TLS 1.3, a Redis that rejects the node's certificate only ends the connection. */
+static const char *advise(const struct move *move, enum copy_state state, const char *cause) {
+    bool may_be_tls = move->redis.endpoint.tls != NULL &&
+                      (strstr(cause, "TLS") != NULL || strstr(cause, "connection") != NULL);
     if (state == COPY_ONLY)
         return "the cluster may have the only copy. To keep it: hamok cli REPLICAOF NO ONE FORCE. "
                "To replace it: hamok follow URL";
     return formatted("%s, and run hamok follow again. To stop following and accept writes without "
                      "a complete copy: hamok cli REPLICAOF NO ONE FORCE",
-                     strstr(cause, "TLS") == NULL
+                     !may_be_tls
                          ? "remove the cause"
                          : "append Redis's CA to each node's tls-ca-cert-file, and if Redis asks "
                            "for certificates, the nodes' CA to its own");
@@ -206,8 +209,8 @@ enum copy_state move_await_copy(struct move *move, int seconds) {
         if (text_field(ours, "source_error").size == 0) worked = now;
         const char *wait = describe_wait(move, state);
         if (state >= COPY_STOPPED || now - worked > PATIENCE_SECONDS)
-            fail(advise(state, wait), "the cluster cannot follow %s: %s", remote_name(&move->redis),
-                 wait);
+            fail(advise(move, state, wait), "the cluster cannot follow %s: %s",
+                 remote_name(&move->redis), wait);
         if (seconds > 0 && now - began > seconds)
             fail("see `hamok status`, and repeat the command", "after %d s, %s", seconds, wait);
         if (now - reported < 2 || strcmp(wait, last) == 0) continue;

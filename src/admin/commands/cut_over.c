@@ -283,6 +283,10 @@ static int run(const struct invocation *invocation) {
     if (minimum >= 0 && minimum < FENCE)
         fail("stop it at once, and point your applications at the cluster",
              "%s accepts writes again, and the cluster does not get them", name);
+    if (server_count == 0)
+        progress("Warning: this run has not stopped the writes on %s. If it has accepted any since "
+                 "the promotion, the cluster lacks them. To start over, run: hamok follow URL",
+                 name);
     progress("Point your applications at the cluster. Then stop %s and its replicas, because they "
              "still serve reads, which become stale.",
              name);

@@ -5,7 +5,9 @@
 #include "src/admin/commands.h"
 #include "src/admin/core/text.h"
 #include "src/admin/move.h"
+#include "src/admin/request.h"
 #include "src/admin/rewrite.h"
+#include "src/admin/secrets.h"
 #include "src/admin/terminal.h"
 
 static const char *secret(const char *variable) {
@@ -25,12 +27,11 @@ static void log_in(struct remote *redis) {
     bool lacks_password =
         endpoint->password == NULL &&
         (endpoint->user != NULL || (!remote_refresh(redis) && redis->failure == FAILURE_LOGIN));
-    if (lacks_password && isatty(STDERR_FILENO))
-        // NOLINTNEXTLINE(concurrency-mt-unsafe): other threads only resolve names
-        endpoint->password = getpass(formatted("Password of %s: ", remote_name(redis)));
-    if (lacks_password && endpoint->password == NULL)
+    if (lacks_password && !isatty(STDIN_FILENO))
         fail("put it into SOURCE_AUTH, or a Sentinel's into SENTINEL_AUTH", "%s needs a password",
              remote_name(redis));
+    if (lacks_password)
+        endpoint->password = secret_read(formatted("the password of %s", remote_name(redis)));
     if (!remote_refresh(redis)) fail_on(redis);
     /* A needless masterauth would break the link. */
     if (connection_needs_no_password(redis->connection)) endpoint->password = NULL;
@@ -127,35 +128,42 @@ static void check_node(const struct node *node, const struct move *move) {
              node->name, source->host);
 }
 
-static bool is_set(struct remote *node, const char *name, const char *value) {
-    const char *present = remote_setting(node, name);
-    if (present != NULL) return strcmp(present, value) == 0;
-    fail(failure_advice(node->failure), "%s: %s", remote_name(node), node->error);
+static bool is_set(const struct move *move, const struct node *node, const char *name,
+                   const char *value) {
+    const char *present = request_setting(move->target, node, name);
+    return present != NULL && strcmp(present, value) == 0;
 }
 
 /* tls-replication also turns on TLS between the nodes, which must stay as it is. */
-static bool encrypts_links(struct remote *node) {
-    return is_set(node, "tls-cluster", "yes") || is_set(node, "tls-replication", "yes");
+static bool encrypts_links(const struct move *move, const struct node *node) {
+    return is_set(move, node, "tls-cluster", "yes") || is_set(move, node, "tls-replication", "yes");
 }
 
-static void check_settings(struct remote *node, const struct move *move, const char *password) {
-    if (move->redis.endpoint.tls != NULL && move->view.node_count > 1 && !encrypts_links(node))
+static void check_settings(const struct move *move, const struct node *node, const char *password) {
+    bool has_tls = move->redis.endpoint.tls != NULL;
+    if (has_tls && is_set(move, node, "tls-cert-file", ""))
+        fail("set its tls-cert-file and tls-key-file, which hamok-certificates can create, and put "
+             "Redis's CA into its tls-ca-cert-file",
+             "%s needs a certificate to follow a Redis with TLS", node->name);
+    if (has_tls && move->view.node_count > 1 && !encrypts_links(move, node))
         fail("turn on TLS between the nodes first, or follow a port of Redis without TLS",
-             "%s needs tls-cluster yes to follow a Redis with TLS", remote_name(node));
-    if (!is_set(node, "masterauth-file", "") && !is_set(node, "masterauth", password))
+             "%s needs tls-cluster yes to follow a Redis with TLS", node->name);
+    if (request_has(move->target, node, "masterauth-file") &&
+        !is_set(move, node, "masterauth", password))
         fail("write Redis's password into that file, and restart the node",
-             "the masterauth-file of %s has another password", remote_name(node));
+             "the masterauth-file of %s has another password", node->name);
 }
 
 /* --- Changes ---------------------------------------------------------------------------------- */
 
 /* With replica-announced no, a Redis Sentinel never promotes the cluster. */
-static void configure(struct remote *node, const struct endpoint *source, const char *password) {
-    if (remote_call(node, WORDS("CONFIG", "SET", "masteruser", source->user ? source->user : "",
-                                "masterauth", password, "replica-announced", "no", "tls-cluster",
-                                encrypts_links(node) ? "yes" : "no", "tls-replication",
-                                source->tls != NULL ? "yes" : "no")) == NULL)
-        fail(failure_advice(node->failure), "CONFIG SET on %s: %s", remote_name(node), node->error);
+static void configure(const struct move *move, const struct node *node, const char *password) {
+    const struct endpoint *source = &move->redis.endpoint;
+    request(move->target, node,
+            WORDS("CONFIG", "SET", "masteruser", source->user ? source->user : "", "masterauth",
+                  password, "replica-announced", "no", "tls-cluster",
+                  encrypts_links(move, node) ? "yes" : "no", "tls-replication",
+                  source->tls != NULL ? "yes" : "no"));
 }
 
 static void confirm_discard(const struct invocation *invocation, const struct move *move) {
@@ -199,7 +207,7 @@ static int run(const struct invocation *invocation) {
     struct move *move = open_both(invocation);
     const struct endpoint *source = &move->redis.endpoint;
     const char *password = source->password == NULL ? "" : source->password;
-    const struct node *witness = NULL;
+    const struct node *witness = NULL, *end = move->view.nodes + move->view.node_count;
     check_source(move);
     check_data(move->redis.info);
     for (size_t i = 0; i < move->view.node_count; i++) {
@@ -209,13 +217,13 @@ static int run(const struct invocation *invocation) {
             check_node(&move->view.nodes[i], move);
     }
     const struct node *without_file = rewrite_check(move->target, &move->view, witness);
-    for (size_t i = 0; i < move->node_count; i++)
-        check_settings(&move->nodes[i], move, password);
+    for (const struct node *node = move->view.nodes; node < end; node++)
+        if (!node->is_witness) check_settings(move, node, password);
     bool discards = copy_needs_discard(move->node->info, move->redis.info, &source->address);
     if (discards) confirm_discard(invocation, move);
 
-    for (size_t i = 0; i < move->node_count; i++)
-        configure(&move->nodes[i], source, password);
+    for (const struct node *node = move->view.nodes; node < end; node++)
+        if (!node->is_witness) configure(move, node, password);
     rewrite_all(move->target, &move->view, witness);
     if (without_file != NULL)
         progress("Note: %s has no configuration file. After a restart, repeat this command",

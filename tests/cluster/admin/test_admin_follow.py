@@ -95,7 +95,7 @@ def test_single_node():
     await_fact(lambda: ask(redis, "DEL n") == 0, "Redis counts the cluster for min-replicas-to-write")
     writer, idle = Writer(redis), connect(redis)
     run(admin, 0, "has all data", "follow", url(redis))
-    run(admin, 0, "Then stop 127.0.0.1", "cut-over", SOURCE_AUTH="")
+    check("Warning" not in run(admin, 0, "Then stop 127.0.0.1", "cut-over", SOURCE_AUTH=""), "no write is in doubt")
     expect((node.do("INCR", "n"), node.do("GET", "own")), (writer.last() + 1, None), "the data")
     check(idle.ends(), "Redis's clients are disconnected")
     check(PASSWORD not in node.path.read_text() and "replicaof" not in node.path.read_text(), "the file is clean")
@@ -112,6 +112,8 @@ def test_refusals():
     admin = Admin.of([node])
     run(admin, 2, "SOURCE_AUTH", "follow", url(redis).replace("//", f"//:{PASSWORD}@"))
     run(admin, 1, "needs a password", "follow", url(redis), SOURCE_AUTH="")
+    status, screen = admin.converse(["follow", url(redis)], ("assword of", "mistyped"))
+    check(status == 1 and "WRONGPASS" in screen and "mistyped" not in screen, screen)
     run(admin, 1, "WRONGPASS", "follow", url(redis), SOURCE_AUTH="wrong")
     run(admin, 1, "+psync", "follow", url(redis), "--source-user", "weak")
     run(admin, 1, "Connection refused", "follow", f"redis://127.0.0.1:{nodes.free_port([])}")
@@ -139,7 +141,8 @@ def test_redis_without_password_or_config():
     run(admin, 0, "cannot stop the writes", "follow", url(redis), "--yes")
     run(admin, 1, "stop the applications that write", "cut-over")
     expect(node.do("REPLICAOF", "NO", "ONE"), "+OK", "the alternative")
-    run(admin, 0, "password is removed", "cut-over")
+    run(admin, 0, "the cluster lacks", "cut-over")
+    expect(node.do("CONFIG", "GET", "replica-announced")[1], "yes", "the setting of follow")
 
 
 def test_giving_up():
@@ -294,6 +297,7 @@ def test_source_with_tls():
     redis = start_redis(*lines, f"tls-port {port}", "bind 127.0.0.1 10.9.0.3")
     writer, trust = Writer(redis), ("--source-cacert", f"{folder}/ca.crt")
     run(setup, 1, "--source-cacert", "follow", f"rediss://c.example:{port}")
+    run(Admin.of([start_node()]), 1, "hamok-certificates", "follow", f"rediss://c.example:{port}", *trust)
     run(setup, 0, "has all data", "follow", f"rediss://c.example:{port}", *trust)
     run(setup, 0, "password is removed", "cut-over", *trust)
     expect(setup.run("cli", "INCR", "n").stdout, f"{writer.last() + 1}\n", "no acknowledged write is lost")

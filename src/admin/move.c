@@ -133,6 +133,13 @@ struct ssl_ctx_st *move_load_tls(const struct invocation *invocation) {
     misuse("check --source-cacert, --source-cert and --source-key", "TLS for Redis: %s", error);
 }
 
+const char *move_record_path(const struct move *move) {
+    const char *directory = move->target->setup != NULL ? move->target->setup : ".";
+    const struct address *source = &move->redis.endpoint.address;
+    if (access(directory, R_OK | W_OK | X_OK) != 0) return NULL;
+    return formatted("%s/followed-%s-%u.txt", directory, source->host, source->port);
+}
+
 static void note_signal(int number) {
     is_interrupted = number;
 }

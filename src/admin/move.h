@@ -1,5 +1,5 @@
 /* move.h: what `follow` and `cut-over` share: the connections to Redis and to the data nodes, and
- * the wait for the copy. They keep no state but that of these servers. */
+ * the wait for the copy. They derive each step from the state of these servers. */
 #pragma once
 
 #include "src/admin/core/copy.h"
@@ -55,6 +55,9 @@ struct move {
 /* Surveys the cluster, and calls move_observe(). Call it once. */
 struct move *move_open(const struct invocation *invocation);
 struct ssl_ctx_st *move_load_tls(const struct invocation *invocation);
+/* The file in which `follow` leaves the INFO of a Redis with Sentinels, for its list of replicas.
+ * NULL if the directory is not writable. */
+const char *move_record_path(const struct move *move);
 /* From now on, SIGINT and the like end the program through exit(), in move_observe(). */
 void move_catch_signals(void);
 /* Makes node->info current, and waits for an election or a promotion that is running. */

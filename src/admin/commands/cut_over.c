@@ -2,9 +2,11 @@
  * docs/internals/psync.md explains why it loses no write. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "src/admin/commands.h"
 #include "src/admin/core/text.h"
+#include "src/admin/files.h"
 #include "src/admin/move.h"
 #include "src/admin/terminal.h"
 
@@ -15,7 +17,7 @@ static enum { FENCE_IGNORED, FENCE_LIFTED, FENCE_KEPT } at_exit;
 static struct move *move;
 static struct remote replicas[REPLICAS_MAX];
 static struct remote *servers[1 + REPLICAS_MAX]; /* Redis, and the replicas that can be fenced */
-static size_t server_count;
+static size_t replica_count, server_count;
 static const char *reopen_command;
 
 static bool is_following(void) {
@@ -55,22 +57,37 @@ static void leave(void) {
     }
 }
 
+/* Advances `info` to its next replica, and asks that one. Its `info` is empty after a failure. */
+static struct remote *next_replica(struct bytes *info) {
+    const struct address *source = &move->redis.endpoint.address;
+    for (struct bytes line;
+         replica_count < REPLICAS_MAX && text_next_numbered(info, "slave", &line);) {
+        struct remote *replica = &replicas[replica_count];
+        struct address *address = &replica->endpoint.address;
+        replica->endpoint = move->redis.endpoint;
+        if (!answer_line_address(line, address)) continue;
+        /* Redis means its own machine, which may not be ours. */
+        if (address_is_loopback(address) && !address_is_loopback(source))
+            memcpy(address->host, source->host, HOST_SIZE);
+        replica_count++;
+        remote_refresh(replica);
+        return replica;
+    }
+    return NULL;
+}
+
 /* Returns the addresses that cannot be fenced, unless that is only the cluster's own. */
 static const char *find_servers(void) {
     const char *others = "";
-    size_t count = 0, other_count = 0;
+    size_t other_count = 0;
     servers[server_count++] = &move->redis;
     if (is_following() && text_is(text_field(move->node->info, "master_link_status"), "up") &&
         text_is(text_field(move->redis.info, "connected_slaves"), "1"))
         return NULL;
     for (size_t i = 0; i < server_count; i++) {
-        struct bytes info = servers[i]->info, line;
-        while (count < REPLICAS_MAX && text_next_numbered(&info, "slave", &line)) {
-            struct remote *replica = &replicas[count++];
-            replica->endpoint = move->redis.endpoint;
-            if (!answer_line_address(line, &replica->endpoint.address)) continue;
-            if (remote_refresh(replica) && text_field(replica->info, "hamok_version").size == 0 &&
-                text_is(text_field(replica->info, "role"), "slave") &&
+        struct bytes info = servers[i]->info;
+        for (struct remote *replica; (replica = next_replica(&info)) != NULL;) {
+            if (copy_relative(move->redis.info, replica->info) == RELATIVE_REPLICA &&
                 remote_fence_obstacle(replica) == NULL) {
                 servers[server_count++] = replica;
             } else {
@@ -104,6 +121,22 @@ static void check_master(void) {
     struct obstacle obstacle = copy_source_obstacle(move->redis.info);
     if (obstacle.cause != NULL)
         fail(obstacle.next, "%s %s", remote_name(&move->redis), obstacle.cause);
+}
+
+/* Sentinels that were stopped after a failover may have left two masters. The old one no longer
+ * lists the new one, but did when `hamok follow` ran. */
+static void check_no_new_master(void) {
+    const char *record = move_record_path(move);
+    struct bytes earlier = record == NULL ? BYTES("") : file_read(record);
+    while (next_replica(&earlier) != NULL)
+        continue;
+    for (const struct remote *other = replicas; other < replicas + replica_count; other++)
+        if (copy_relative(move->redis.info, other->info) == RELATIVE_MASTER)
+            fail(formatted("after a failover, run: hamok follow redis%s://%s. If it has no writes "
+                           "that you need, stop it, and repeat the command",
+                           other->endpoint.tls != NULL ? "s" : "", remote_name(other)),
+                 "%s was a replica of %s, but is a master now, whose writes the cluster lacks",
+                 remote_name(other), remote_name(&move->redis));
 }
 
 /* The pause only hides a failed attempt from the applications. */
@@ -147,7 +180,8 @@ static void prepare(void) {
     if (!remote_refresh(redis))
         fail(redis->failure >= FAILURE_TLS
                  ? remote_advice(redis)
-                 : "start it and repeat the command, or after a failover run hamok follow. If it "
+                 : "after a failover, run hamok follow with the new master. Otherwise start it and "
+                   "repeat the command. If it "
                    "is lost, accept what has arrived with: hamok cli REPLICAOF NO ONE",
              "cannot ask %s for its last writes: %s", remote_name(redis), redis->error);
     const char *unfenced = find_servers();
@@ -155,6 +189,7 @@ static void prepare(void) {
     reopen_command = formatted("CONFIG SET min-replicas-to-write %lld", (long long)minimum % FENCE);
     if (minimum >= FENCE) adopt_fence();
     check_master();
+    check_no_new_master();
     const char *obstacle = remote_fence_obstacle(redis);
     if (obstacle != NULL)
         fail("correct that, or " UNFENCED_CUT_OVER, "cannot stop the writes of %s: %s",
@@ -277,6 +312,8 @@ static int run(const struct invocation *invocation) {
     }
     progress("The cluster accepts writes, and no longer follows Redis.");
     disconnect_clients();
+    const char *record = is_known ? move_record_path(move) : NULL;
+    if (record != NULL) unlink(record);
     int64_t minimum = promotes ? remote_min_replicas(&move->redis) : -1;
     const char *failures = remove_password(),
                *name = is_known ? remote_name(&move->redis) : "Redis";

@@ -4,6 +4,7 @@
 
 #include "src/admin/commands.h"
 #include "src/admin/core/text.h"
+#include "src/admin/files.h"
 #include "src/admin/move.h"
 #include "src/admin/request.h"
 #include "src/admin/rewrite.h"
@@ -203,6 +204,15 @@ static struct move *open_both(const struct invocation *invocation) {
     return move;
 }
 
+static void note_sentinels(struct move *move) {
+    const char *hosts = remote_sentinels(&move->redis), *record = move_record_path(move);
+    if (hosts == NULL || hosts[0] == '\0') return;
+    if (record != NULL) file_replace(record, move->redis.info);
+    progress("If the Sentinels fail over, repeat this command. Before the cut-over, give your "
+             "clients Hamok's Sentinel ports, and stop the old Sentinels on%s.",
+             hosts);
+}
+
 static int run(const struct invocation *invocation) {
     struct move *move = open_both(invocation);
     const struct endpoint *source = &move->redis.endpoint;
@@ -235,11 +245,7 @@ static int run(const struct invocation *invocation) {
              remote_name(&move->redis));
     progress("The cluster has all data of %s. It keeps following, and refuses writes.",
              remote_name(&move->redis));
-    const char *sentinels = remote_sentinels(&move->redis);
-    if (sentinels != NULL && sentinels[0] != '\0')
-        progress("If the Sentinels fail over, repeat this command. Before the cut-over, give your "
-                 "clients Hamok's Sentinel ports, and stop the old Sentinels on%s.",
-                 sentinels);
+    note_sentinels(move);
     progress("Next: create your ACL users, which are not copied, and run: hamok cut-over");
     return 0;
 }

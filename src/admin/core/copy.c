@@ -58,6 +58,14 @@ bool copy_source_address(struct bytes ours, struct address *address) {
            address_make(address, text_field(ours, "master_host"), number(ours, "master_port"));
 }
 
+enum relative copy_relative(struct bytes theirs, struct bytes other) {
+    struct bytes role = text_field(other, "role");
+    if (text_field(other, "hamok_version").size > 0) return RELATIVE_UNKNOWN;
+    if (bytes_equal(text_field(other, "master_replid"), text_field(theirs, "master_replid")))
+        return text_is(role, "slave") ? RELATIVE_REPLICA : RELATIVE_UNKNOWN;
+    return text_is(role, "master") ? RELATIVE_MASTER : RELATIVE_UNKNOWN;
+}
+
 bool copy_needs_discard(struct bytes ours, struct bytes theirs, const struct address *address) {
     struct bytes state = text_field(ours, "source_state"), id = text_field(ours, "master_replid");
     int64_t offset = number(ours, "slave_repl_offset");

@@ -17,6 +17,12 @@ bool copy_find_master(struct bytes theirs, const char *name, struct address *add
 /* False if the cluster follows no Redis. */
 bool copy_source_address(struct bytes ours, struct address *address) MUST_USE;
 
+enum relative { RELATIVE_UNKNOWN, RELATIVE_REPLICA, RELATIVE_MASTER };
+
+/* What has become of a server that Redis lists, or has listed, as a replica. `other` is its INFO,
+ * and may be empty. Behind NAT, the address may lead to Redis itself or to any other server. */
+enum relative copy_relative(struct bytes theirs, struct bytes other);
+
 /* Whether following this address could delete a write that the Redis there lacks. `theirs` must be
  * newer than `ours`. */
 bool copy_needs_discard(struct bytes ours, struct bytes theirs, const struct address *address);

@@ -10,7 +10,7 @@ import time
 import pytest
 
 from harness import build, nodes, programs, scope
-from harness.admin import PROGRAM, Admin, SetUp
+from harness.admin import PROGRAM, Admin, SetUp, enter_network
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
@@ -244,6 +244,23 @@ def test_sentinel_does_not_promote_the_cluster():
 
 
 @pytest.mark.long
+def test_failover_that_left_the_old_master_writable():
+    node, first = start_node(), start_redis()
+    second, admin = start_redis("replicaof %s %d" % first.address), Admin.of([node])
+    await_fact(lambda: info(connect(second))["master_link_status"] == "up", "the replica has synced")
+    sentinel = start_sentinel(first, "redis-server")
+    await_fact(lambda: "sentinel-" in ask(first, "CLIENT LIST TYPE pubsub"), "the Sentinel has subscribed")
+    run(admin, 0, "stop the old Sentinels", "follow", url(sentinel))
+    sentinel.kill()
+    ask(second, "REPLICAOF NO ONE")
+    ask(second, "SET after failover")
+    run(admin, 1, f"hamok follow {url(second)}", "cut-over")
+    run(admin, 0, "has all data", "follow", url(second), "--yes")
+    run(admin, 0, "password is removed", "cut-over")
+    expect(node.do("GET", "after"), "failover", "the write on the new master")
+
+
+@pytest.mark.long
 @pytest.mark.isolated
 @programs.with_reference("debian", "redis_8", "valkey")
 def test_from_sentinel_to_tls(reference):
@@ -301,3 +318,30 @@ def test_source_with_tls():
     run(setup, 0, "has all data", "follow", f"rediss://c.example:{port}", *trust)
     run(setup, 0, "password is removed", "cut-over", *trust)
     expect(setup.run("cli", "INCR", "n").stdout, f"{writer.last() + 1}\n", "no acknowledged write is lost")
+
+
+@pytest.mark.long
+def test_source_rejects_the_certificate_of_the_node():
+    node, ours, theirs, port = start_node(), scope.directory(), scope.directory(), nodes.free_port([])
+    for folder in ours, theirs:
+        subprocess.run([PROGRAM + "-certificates", folder, "server"], check=True)
+    trust, certificate, key = f"{theirs}/ca.crt", f"{theirs}/server.crt", f"{theirs}/server.key"
+    start_redis(f"tls-port {port}", f"tls-ca-cert-file {trust}", f"tls-cert-file {certificate}", f"tls-key-file {key}")
+    node.do("CONFIG", "SET", "tls-ca-cert-file", trust, "tls-cert-file", f"{ours}/server.crt",
+            "tls-key-file", f"{ours}/server.key")
+    run(Admin.of([node]), 1, "the nodes' CA to its own", "follow", f"rediss://127.0.0.1:{port}",
+        "--source-cacert", trust, "--source-cert", certificate, "--source-key", key)
+
+
+@pytest.mark.long
+@pytest.mark.isolated
+def test_replica_with_a_loopback_address_is_on_the_machine_of_redis():
+    enter_network()
+    node, redis = start_node(), start_redis("bind 127.0.0.1 10.9.0.4")
+    replica = RedisServer(*LOGIN, "replicaof %s %d" % redis.address, "bind 10.9.0.4")
+    replica.address = "10.9.0.4", replica.address[1]
+    replica.__enter__()
+    await_fact(lambda: info(connect(replica))["master_link_status"] == "up", "the replica has synced")
+    check("ip=127.0.0.1" in ask(redis, "INFO replication"), "Redis lists it under a loopback address")
+    run(Admin.of([node]), 0, "has all data", "follow", f"redis://10.9.0.4:{redis.address[1]}")
+    run(Admin.of([node]), 0, "Disconnected the clients of %s:%d" % replica.address, "cut-over")

@@ -75,6 +75,24 @@ Test(admin_copy, judges_the_source) {
     }
 }
 
+Test(admin_copy, judges_a_listed_replica) {
+    static const struct {
+        const char *other;
+        enum relative relative;
+    } cases[] = {
+        {"", RELATIVE_UNKNOWN},
+        {"role:slave\nmaster_replid:A", RELATIVE_REPLICA},
+        {"role:slave\nmaster_replid:B", RELATIVE_UNKNOWN},
+        {"role:master\nmaster_replid:A", RELATIVE_UNKNOWN},
+        {"role:master\n" HEIR, RELATIVE_MASTER},
+        {"hamok_version:0.24.0\nrole:slave\nmaster_replid:A", RELATIVE_UNKNOWN},
+        {"hamok_version:0.24.0\nrole:master\n" HEIR, RELATIVE_UNKNOWN},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        cr_expect_eq(copy_relative(theirs(""), bytes_of_text(cases[i].other)), cases[i].relative,
+                     "case %zu", i);
+}
+
 Test(admin_copy, finds_the_master_of_a_sentinel) {
     const char *one = "sentinel_masters:1\r\nmaster0:name=a,status=ok,address=h:1,slaves=1\r\n",
                *more = "sentinel_masters:3\nmaster0:name=a,address=h:1\n"

@@ -90,8 +90,9 @@ Test(members, resolves_hosts) {
 }
 
 Test(members, shares_only_settings_that_suit_any_machine) {
-    static const char *const shared[] = {"timeout",   "maxmemory-clients",  "masterauth",
-                                         "port-mode", "announce-as-master", "raft-history"};
+    static const char *const shared[] = {"timeout",        "maxmemory-clients",  "masterauth",
+                                         "port-mode",      "announce-as-master", "raft-history",
+                                         "tls-replication"};
     static const char *const own[] = {"bind",          "tls-key-file-pass", "maxmemory",
                                       "requirepass",   "replica-priority",  "cluster-announce-ip",
                                       "sentinel-port", "logfile",           "min-slaves-to-write"};

@@ -19,11 +19,18 @@ the shard a member to spare. Takes a list: the context of the shard's data nodes
 {{- /* Scaling changes the quorum, and an unfinished rollout may need this upgrade to correct it. */ -}}
 {{- $isSettled := and (eq (int (dig "spec" "replicas" 0 $live)) $count) (eq (dig "status" "currentRevision" "" $live) (dig "status" "updateRevision" "" $live)) -}}
 {{- $hasBareQuorum := and (gt (int .Values.replicas) 1) (eq (int $ready) (int (add1 (div .Values.replicas 2)))) -}}
-{{- if and $isSettled $hasBareQuorum (include "hamok.changesPods" (list $live $template .templateChecksum)) -}}
+{{- /* The conditions are nested, because older versions of Helm evaluate all arguments of "and" and "or". */ -}}
+{{- if and $isSettled $hasBareQuorum -}}
+{{- if include "hamok.changesPods" (list $live $template .templateChecksum) -}}
 {{- $pod := printf "%s-%d" $name (sub $count 1) -}}
 {{- /* A forbidden lookup fails the upgrade, so it comes last. Helm's error then shows the name of its template. */ -}}
-{{- if or (eq (int (dig "status" "readyReplicas" 0 $live)) $count) (include "hamok.isReady: a pod is down, so this upgrade needs the permission to get pods, or allowQuorumLoss=true" (list .Release.Namespace $pod)) -}}
+{{- $isReady := eq (int (dig "status" "readyReplicas" 0 $live)) $count -}}
+{{- if not $isReady -}}
+{{- $isReady = include "hamok.isReady: a pod is down, so this upgrade needs the permission to get pods, or allowQuorumLoss=true" (list .Release.Namespace $pod) -}}
+{{- end -}}
+{{- if $isReady -}}
 {{- fail (printf "this upgrade restarts %s while only %d of %d pods are ready, so %s would lose its quorum. Repair the pods that are down (kubectl -n %s get pods -l app.kubernetes.io/instance=%s), or accept an outage with --set allowQuorumLoss=%d" $pod (int $ready) (int .Values.replicas) $name .Release.Namespace .Release.Name .Release.Revision) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

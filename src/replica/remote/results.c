@@ -32,9 +32,10 @@ static uint64_t smaller(uint64_t one, uint64_t other) {
     return one < other ? one : other;
 }
 
-/* The bytes that this node's limit applies to. */
+/* The bytes that this node's limit applies to. After a restart, a snapshot's blocked clients may be
+ * served before `remote` exists. */
 static uint64_t limited_bytes(const struct replica *replica) {
-    return replica->remote_bytes - replica->remote->owed_bytes;
+    return replica->remote == NULL ? 0 : replica->remote_bytes - replica->remote->owed_bytes;
 }
 
 static void set_owed(struct remote *remote, struct remote_origin *origin, size_t bytes) {

@@ -287,10 +287,50 @@ Test(remote_deliveries, a_pop_waits_until_earlier_deliveries_are_acknowledged) {
     put(3, "EVAL return(redis.call([[LPOP]],KEYS[1])) 1 b");
     put_record((struct command_record){.id = RECORD_CLIENT_GONE, .flags = 2, .client = 4}, NULL);
     put(5, "LLEN b");
-    EXPECT(exchange(REMOTE_BATCH), "behind behind :2");
+    put(6, "LPOP a");
+    EXPECT(exchange(REMOTE_BATCH), "behind behind :2 not-owned 15239-15751 known");
     peer.request.received = peer.status.through;
     put(2, "LPOP b");
     EXPECT(exchange(REMOTE_BATCH), "long");
+}
+
+/* A snapshot has the blocked clients of gateways, but none of the state that holds their results.
+ */
+Test(remote_deliveries, a_restarted_node_serves_a_blocked_client_from_its_snapshot) {
+    begin(3);
+    open_origin(B);
+    block_workers();
+    struct replica_box *group = &box.groups[B];
+    uint32_t follower = shard_box_leader(&box, B) % 3 + 1;
+    AWAIT(replica_applied_index(group->replicas[follower]) == replica_applied_index(target()));
+    cr_assert(replica_box_snapshot(group, follower));
+    replica_box_kill(group, follower);
+    store("RPUSH", 1);
+    EXPECT(length(), ":0");
+    replica_box_boot(group, follower);
+    AWAIT(replica_applied_index(group->replicas[follower]) == replica_applied_index(target()));
+    cr_expect_eq(storages_db_size(group->replicas[follower]->storages, 0), 0);
+}
+
+Test(remote_deliveries, a_node_without_results_keeps_the_class_that_its_leader_reports) {
+    begin(1);
+    struct replica *replica = shard_box_replica(&box, B);
+    cr_assert_null(replica->remote);
+    replica->free_memory.waiter_class = gateway_room_class(6 * MB);
+    replica->free_memory.has_new_gateways = true;
+    cr_expect_eq(results_waiter_class(replica, 0), gateway_room_class(6 * MB));
+}
+
+Test(remote_deliveries, a_gateway_with_ample_room_is_not_congested) {
+    begin_small_peer(1);
+    peer.request.flags = (uint8_t)(gateway_room_class(AMPLE_BYTES) << REQUEST_ROOM_SHIFT);
+    for (uint32_t i = 0; i < 2; i++)
+        store("RPUSH", JOB_BYTES);
+    for (uint64_t client = 1; client <= 2; client++) {
+        report(B, AMPLE_BYTES);
+        put(client, "BLPOP b 0");
+        EXPECT(exchange(REMOTE_BATCH), "long");
+    }
 }
 
 Test(remote_deliveries, a_silent_gateway_does_not_return_the_blocked_clients_of_others) {

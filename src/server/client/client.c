@@ -452,6 +452,16 @@ static size_t output_window(const struct client *client) {
     return flow_window(lowest / 4);
 }
 
+/* The output stays in the client's buffer while a thread has its copy, and replies that were
+ * promised by the log may leave very little memory. A thread's buffer may be twice its contents. */
+static size_t within_free_memory(const struct server *server, size_t window) {
+    enum { FREE_SHARE = 4 };
+    int64_t room =
+        server->free_memory / FREE_SHARE - (int64_t)io_threads_memory(server->io_threads);
+    if (room < LARGE_OUTPUT_BYTES) return LARGE_OUTPUT_BYTES;
+    return (uint64_t)room < window ? (size_t)room : window;
+}
+
 static void write_within(struct client *client, size_t window) {
     struct session *session = client->session;
     struct bytes rest = bytes_slice(buffer_bytes(&session->output), session->output_sent, SIZE_MAX);
@@ -464,7 +474,7 @@ static void write_to_thread(struct client *client, bool is_released) {
     client->server->statistics.thread_writes[client_thread(client)]++;
     if (unsent_bytes(client) < LARGE_OUTPUT_BYTES) write_within(client, FLOW_WINDOW_MIN);
     if (unsent_bytes(client) > 0) {
-        size_t window = output_window(client);
+        size_t window = within_free_memory(client->server, output_window(client));
         write_within(client, window);
         client->write_blocked = unsent_bytes(client) > 0;
         if (client->write_blocked) io_connection_await(client->connection, window / 2);

@@ -88,6 +88,29 @@ def test_limited(count, limit_mb, maxmemory_mb, loads, scale, options, on_leader
         check(max(peaks) < limit_mb, "a control group would not have killed a node")
 
 
+@pytest.mark.full
+def test_replies_through_io_threads(directory):
+    """The replies of one batch take all free memory, so the threads cannot hold copies of them. A Unix socket
+    takes little of a reply."""
+    path, value = f"{directory}/socket", "v" * 1_250_000
+    cluster = nodes.Cluster(build.SERVER, 1, [*THREADS, "--unixsocket", path])
+    cluster.nodes[0].command[:0] = ["prlimit", f"--data={200 * MB}"]
+    with cluster as (node,):
+        control, clients = Connection(node), [Connection(path) for _ in range(100)]
+        expect([control.do("SET", "big", value), control.ask("CLIENT PAUSE 100000 WRITE")], ["+OK"] * 2, "the set-up")
+        for client in clients:
+            client.socket.sendall(b"SET small 1\r\nGET big\r\nGET big\r\nSET small 2\r\n")
+        await_fact(lambda: " cmd=NULL " not in control.ask("CLIENT LIST"), "the requests arrive")
+        expect([control.ask("CLIENT UNPAUSE"), control.ask("SET small 3")], ["+OK"] * 2, "the writes run")
+        await_fact(lambda: turned_away(control) > 0, "not all replies fit")
+        served = 0
+        for client in clients:
+            with contextlib.suppress(*CLOSED):
+                served += [client.read() for _ in range(4)] == ["+OK", value, value, "+OK"]
+        check(served >= 25, f"many clients get their whole replies: {served}")
+        expect(control.ask("PING"), "+PONG", "the node is alive")
+
+
 # --- the directive --------------------------------------------------------------------------------
 
 def holding(node, size, *first):

@@ -304,17 +304,21 @@ static void limit_cursors(struct replica *replica) {
     cursors_set_limit(replica_cursors(replica), limit == 0 ? UINT64_MAX : limit / 2);
 }
 
-/* One iteration of the event loop can serve many clients and apply many entries, so the limit may
- * rest on a measurement that is long out of date. */
-static void report_growth(struct replica *replica, uint64_t claimed_bytes) {
+static void refresh_limit(struct replica *replica, uint64_t claimed_bytes) {
     struct client_memory *memory = &replica->client_memory;
-    uint64_t unreported = memory->grown_bytes - memory->reported_bytes;
-    if (unreported < memory->limit.total_bytes / LIMIT_PARTS || unreported < REPORTED_BYTES_MIN)
-        return;
     memory->reported_bytes = memory->grown_bytes;
     if (replica->config.clients_grew == NULL) return;
     replica->config.clients_grew(replica->config.driver, claimed_bytes, &memory->limit);
     limit_cursors(replica);
+}
+
+/* One iteration of the event loop can serve many clients and apply many entries, so the limit may
+ * rest on a measurement that is long out of date. */
+static void report_growth(struct replica *replica, uint64_t claimed_bytes) {
+    const struct client_memory *memory = &replica->client_memory;
+    uint64_t unreported = memory->grown_bytes - memory->reported_bytes;
+    if (unreported >= memory->limit.total_bytes / LIMIT_PARTS && unreported >= REPORTED_BYTES_MIN)
+        refresh_limit(replica, claimed_bytes);
 }
 
 void client_memory_recount(struct session *session) {
@@ -407,6 +411,18 @@ static bool may_exceed_limit(const struct session *session, const struct reply *
     return !session->memory.has_excess && owed > 0 && size <= owed + SPARED_BYTES;
 }
 
+/* Spared clients count only as a part of the limit, and a reader with a pending write becomes one
+ * once it has its reply. So the limit alone would let such readers fill the process. */
+static bool process_has_room(const struct session *session, size_t bytes) {
+    struct replica *replica = session->memory.replica;
+    const struct client_memory *memory = &replica->client_memory;
+    if (memory->limit.free_bytes == 0 || !session->memory.is_counted || session->memory.no_evict)
+        return true;
+    if (memory->grown_bytes - memory->reported_bytes + bytes > memory->limit.free_bytes)
+        refresh_limit(replica, bytes);
+    return bytes <= memory->limit.free_bytes;
+}
+
 static bool grow_reply(struct reply *reply, size_t more) {
     struct session *session =
         (void *)((char *)reply->guard - offsetof(struct session, memory.guard));
@@ -434,6 +450,10 @@ static bool grow_reply(struct reply *reply, size_t more) {
     own->claims_for_read = is_read && is_default;
     bool is_granted = client_memory_claim(session, growth.bytes) && !own->was_refused;
     own->claims_for_read = false;
+    if (is_granted && is_read && is_default && !process_has_room(session, growth.bytes)) {
+        own->was_refused = true;
+        return false;
+    }
     return is_granted && resize(session, out, growth);
 }
 

@@ -151,7 +151,8 @@ struct client_memory_limit {
     bool is_configured;     /* by the operator; otherwise it is what the process can spare */
     uint64_t tracked_bytes; /* of the table of tracked keys, which clients share; 0: no limit */
     uint64_t
-        largest_bytes; /* of the largest client's charge, which do not count toward the total */
+        largest_bytes;   /* of the largest client's charge, which do not count toward the total */
+    uint64_t free_bytes; /* that the process can still allocate for reads; 0: no limit */
 };
 
 /* For search indexes: storages/search/index/host.h. Any member may be NULL or 0. */

@@ -232,6 +232,7 @@ static bool drop_lagging_replicas(struct server *server, uint64_t bytes) {
 static struct client_memory_limit limit_for_clients(struct server *server, uint64_t bytes) {
     enum { BYTES_PER_CONNECTION = 4 << 10, LEAST_PROCESS_SHARE = 64 };
     enum { UNTOUCHED_RESERVE_SHARE = 3 }; /* which not even the largest element may take */
+    enum { READ_RESERVE_SHARE = 4 };      /* which no read may take, whatever other clients hold */
     struct memory_plan plan = process_memory_plan(server);
     uint64_t clients = difference(server->clients_memory, replica_owed_memory(server->replica));
     int64_t spare = server_spare_memory(server);
@@ -247,6 +248,8 @@ static struct client_memory_limit limit_for_clients(struct server *server, uint6
     if (!limit.is_configured)
         limit.largest_bytes =
             larger(limit.largest_bytes, difference(larger(half, element), limit.total_bytes));
+    int64_t free_bytes = server->free_memory - (int64_t)reserve_of(server) / READ_RESERVE_SHARE;
+    limit.free_bytes = larger(free_bytes < 0 ? 0 : (uint64_t)free_bytes, 1);
     server->clients_memory_max = limit.total_bytes;
     return limit;
 }

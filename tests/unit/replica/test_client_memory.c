@@ -13,7 +13,7 @@ static struct replica_box box;
 static struct replica *replica;
 static struct box_client *control, *clients[CLIENTS];
 static uint32_t evictions, growth_reports;
-static uint64_t peak_bytes, peak_outbox_bytes, largest_claim;
+static uint64_t peak_bytes, peak_outbox_bytes, largest_claim, free_bytes;
 
 static void note_evicted(struct session *session, size_t bytes) {
     cr_expect_eq(session->ending, SESSION_ENDS_NOW);
@@ -38,7 +38,7 @@ static size_t note_peak(const struct session *session) {
 
 static void note_growth(void *driver, uint64_t claimed_bytes, struct client_memory_limit *limit) {
     (void)driver;
-    (void)limit;
+    limit->free_bytes = free_bytes;
     if (claimed_bytes > largest_claim) largest_claim = claimed_bytes;
     growth_reports++;
 }
@@ -50,7 +50,9 @@ static void configure(struct replica_config *config) {
 }
 
 static void set_limit(uint64_t bytes, bool is_configured) {
-    replica_set_client_memory_limit(replica, (struct client_memory_limit){bytes, is_configured, 0});
+    replica_set_client_memory_limit(
+        replica,
+        (struct client_memory_limit){.total_bytes = bytes, .is_configured = is_configured});
 }
 
 static void begin(void) {
@@ -358,6 +360,21 @@ Test(client_memory, a_read_above_the_default_output_limit_stops_the_deletions_of
     replica_set_output_limits(
         replica, (struct replica_output_limits){.normal_bytes = LIMIT, .is_default = true});
     expect_no_deletion_after_a_refused_read();
+}
+
+Test(client_memory, a_read_within_the_default_limit_also_needs_free_memory) {
+    struct client_memory_limit limit = {.total_bytes = 8 * LIMIT, .free_bytes = LIMIT};
+    free_bytes = LIMIT;
+    replica_set_client_memory_limit(replica, limit);
+    expect_no_deletion_after_a_refused_read();
+
+    send_large(control, 3, "SET big", 2 * LIMIT);
+    settle();
+    free_bytes = 3 * LIMIT; /* The replica has not been told yet. */
+    clients[1]->replies.size = 0;
+    box_client_send(&box, clients[1], "GET big\r\n");
+    settle();
+    cr_expect_gt(clients[1]->replies.size, 2 * LIMIT);
 }
 
 /* --- blocked clients -------------------------------------------------------------------------- */

@@ -12,6 +12,7 @@ enum tracking_flag {
     TRACKING_NOLOOP = 1 << 4,    /* hears nothing of its own changes */
     TRACKING_CHOSEN = 1 << 5,    /* CLIENT CACHING was said: for the next command, or MULTI group */
     TRACKING_BROKEN = 1 << 6,    /* who was to hear in its place is gone */
+    TRACKING_MISSED = 1 << 7,    /* on the standalone port: RESP2 has lost an invalidation */
 };
 
 struct tracking_wish {

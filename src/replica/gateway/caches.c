@@ -194,6 +194,7 @@ static bool is_chosen_in_transaction(struct session *session, const struct unit 
 
 void caches_end_unit(struct replica *replica, struct session *session, const struct unit *unit,
                      bool is_tracked) {
+    session_invalidate_missed(replica, session);
     is_tracked |= is_chosen_in_transaction(session, unit);
     if (!is_tracked || unit->outcome != OUTCOME_REPLY ||
         bytes_begin_with(buffer_bytes(&unit->reply), BYTES("-NOPERM")))

@@ -92,6 +92,8 @@ static void invalidate_in_turn(struct replica *replica, struct session *session,
         reply_bulk_text(&reply, "message");
         reply_bulk_text(&reply, "__redis__:invalidate");
     } else {
+        if (!is_redirected && session->is_standalone && replica->gateway != NULL)
+            session->tracking |= TRACKING_MISSED;
         return;
     }
     if (keys.size == 0)
@@ -105,6 +107,18 @@ static void invalidate_in_turn(struct replica *replica, struct session *session,
 
 static void invalidate(struct replica *replica, struct session *session, struct bytes keys) {
     invalidate_in_turn(replica, session, keys, false);
+}
+
+void session_note_protocol(struct replica *replica, const struct session *session) {
+    replica->tracking.has_new_protocols |= (session->tracking & TRACKING_MISSED) != 0;
+}
+
+/* The gateway may invalidate a key earlier than Redis would: when its slot moves, or before the
+ * HELLO in the transaction that changes it has run. */
+void session_invalidate_missed(struct replica *replica, struct session *session) {
+    if ((session->tracking & TRACKING_MISSED) == 0 || session->protocol == 2) return;
+    session->tracking &= (uint8_t)~TRACKING_MISSED;
+    invalidate(replica, session, (struct bytes){0});
 }
 
 /* An array of one; lent until the next. */
@@ -464,6 +478,9 @@ bool replica_tend_tracking(struct replica *replica) {
     struct tracking *tracking = &replica->tracking;
     bool more = tracked_keys_free_some(&tracking->keys, FREED_BY_TURN);
     if (tracking->clients == 0) return more;
+    for (uint32_t i = 0; tracking->has_new_protocols && i < table_size(replica->sessions); i++)
+        session_invalidate_missed(replica, table_at(replica->sessions, i));
+    tracking->has_new_protocols = false;
     broadcast(replica);
     more |= follow_migrations(replica);
     bool was_cut_off = tracking->is_cut_off;
@@ -507,8 +524,8 @@ void session_track(struct replica *replica, struct session *session,
         tracking->is_cut_off = is_cut_off(replica); /* It has nothing that it should forget. */
         replica->time.clock_told_us = 0;            /* The leader learns that this node listens. */
     }
-    session->tracking =
-        (uint8_t)((session->tracking & TRACKING_CHOSEN) | TRACKING_ON | wish->flags);
+    session->tracking = (uint8_t)((session->tracking & (TRACKING_CHOSEN | TRACKING_MISSED)) |
+                                  TRACKING_ON | wish->flags);
     session->tracking_target = wish->target;
     if (!(wish->flags & TRACKING_BROADCAST)) return;
     session->keys_hash = key_rules_hash(replica, session);

@@ -13,6 +13,11 @@
 /* May also change what is on already; NULL: turns it off. */
 void session_track(struct replica *replica, struct session *session,
                    const struct tracking_wish *wish);
+/* Call after HELLO. */
+void session_note_protocol(struct replica *replica, const struct session *session);
+/* Invalidates all keys if the client has missed an invalidation and now uses RESP3. Call between
+ * replies. */
+void session_invalidate_missed(struct replica *replica, struct session *session);
 /* Appends the prefixes that it hears of, as struct bytes, rising; lent until one of them changes.
  * Returns how many. */
 uint32_t session_prefixes(const struct replica *replica, const struct session *session,

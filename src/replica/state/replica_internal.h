@@ -224,6 +224,7 @@ struct tracking {
     uint32_t unanswered;        /* intervals that it has been waited for */
     bool is_cut_off;            /* and the clients were told to forget everything */
     bool has_lost_slots;        /* and the broadcast clients have not been notified yet */
+    bool has_new_protocols;     /* a client with TRACKING_MISSED has run HELLO */
     struct buffer text;         /* scratch */
 };
 

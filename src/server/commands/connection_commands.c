@@ -2,6 +2,7 @@
  * connection only. */
 #include "base/memory.h"
 #include "base/number.h"
+#include "src/replica/session/tracking.h"
 #include "src/replica/state/task.h"
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/logins.h"
@@ -336,6 +337,7 @@ static void run_hello(struct command_call *call) {
         buffer_append_bytes(&session->name, hello.name);
     }
     session->protocol = call->reply->protocol = (uint8_t)hello.protocol;
+    session_note_protocol(call_server(call)->replica, session);
     reply_hello(call);
 }
 

@@ -18,7 +18,7 @@ import time
 import pytest
 
 from harness import balancer, build, nodes, seeds, shards
-from harness.checks import check
+from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.waits import PATIENCE_SECONDS
@@ -495,6 +495,18 @@ def test_subscriber_switches_to_a_user_without_channels():
         for side in sides:
             text = difference(redis, side, False, lines)
             check(text is None, f"on the {side.name}: {text}")
+
+
+@pytest.mark.full
+@pytest.mark.no_sanitizers
+def test_invalidation_before_resp3():
+    """The node applies the SET before it runs the HELLO of that transaction."""
+    lines = ["CLIENT TRACKING on", "GET app:s", "MULTI", "SET app:s 1", "HELLO 3", "EXEC"]
+    with shards.Shards(build.SERVER, [1, 1], spread=True, standalone=True) as groups:
+        started = [Side(f"shard {at}", group.leader().standalone, WholeDatabases()) for at, group in enumerate(groups)]
+        with with_redis(contextlib.nullcontext(started)) as (redis, sides):
+            for side in sides:
+                expect(difference(redis, side, False, lines), None, f"the difference on {side.name}")
 
 
 @pytest.mark.long

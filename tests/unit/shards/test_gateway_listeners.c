@@ -311,6 +311,22 @@ Test(caches, an_absent_key_is_invalidated_when_its_slot_moves) {
     end();
 }
 
+Test(caches, an_invalidation_that_resp2_has_lost_follows_the_switch_to_resp3) {
+    begin(1);
+    struct client *client = track(A, 0);
+    struct session *session = client->box->session;
+    session->protocol = 2;
+    (void)ask(client, "GET b\r\n");
+    move(B, C, "b");
+    EXPECT(after(0, client), "");
+    session->protocol = 3;
+    session_note_protocol(replica_of(client), session);
+    EXPECT(after(SECOND, client), ALL_INVALID);
+    session_note_protocol(replica_of(client), session);
+    EXPECT(after(SECOND, client), "");
+    end();
+}
+
 Test(caches, a_silent_shard_invalidates_everything_within_an_election_timeout) {
     begin(1);
     struct client *client = track(A, 0);

@@ -21,6 +21,14 @@ static bool refuse_unknown(struct command_call *call, uint32_t at) {
 
 /* --- parts that several commands have --------------------------------------------------------- */
 
+/* Valkey accepts some malformed commands, and replicates them as they were sent. Its HSETEX with
+ * FIELDS in place of the key is not accepted here, because Valkey also sends that when it has taken
+ * a key such as "nx" for an option and dropped it. */
+static bool is_lax(const struct command_call *call) {
+    return call->is_imported ||
+           (command_is_from_source(call) && command_has_level(call, LEVEL_OF_VALKEY_FIELDS));
+}
+
 static bool parse_deadline(struct command_call *call, uint32_t at, struct expiry_unit unit,
                            struct field_request *request) {
     int64_t value;
@@ -75,7 +83,7 @@ static bool parse_expected(struct command_call *call, uint32_t *at, struct field
 static bool parse_last_fields(struct command_call *call, uint32_t at,
                               struct field_request *request) {
     int64_t count;
-    if (call->count - at < 2 || !command_option(call, at, "fields"))
+    if (call->count - at < 2 || !(command_option(call, at, "fields") || is_lax(call)))
         return refuse(call,
                       "ERR Mandatory argument FIELDS is missing or not at the right position");
     if (!command_at_least(call, at + 1, 1, "ERR Number of fields must be a positive integer",
@@ -95,7 +103,8 @@ bool parse_field_names(struct command_call *call, struct field_request *request)
 bool parse_hgetdel(struct command_call *call, struct field_request *request) {
     uint32_t at = 2;
     *request = (struct field_request){0};
-    return parse_expected(call, &at, request) && parse_last_fields(call, at, request);
+    return (is_lax(call) || parse_expected(call, &at, request)) &&
+           parse_last_fields(call, at, request);
 }
 
 /* --- HEXPIRE ---------------------------------------------------------------------------------- */
@@ -168,7 +177,14 @@ struct ex_syntax {
 
 static bool parse_expiry(struct command_call *call, uint32_t *at, const struct ex_syntax *syntax,
                          struct field_request *request) {
-    const struct expiry_unit *unit = expiry_option(call, (*at)++);
+    const struct expiry_unit *unit = expiry_option(call, *at);
+    uint32_t next = *at + (unit == NULL ? 1 : 2);
+    if (next < call->count && bytes_equal_ignoring_case(call->args[*at], call->args[next]) &&
+        is_lax(call)) {
+        *at = next; /* The last repetition applies. */
+        return true;
+    }
+    (*at)++;
     if (request->expiry != FIELD_EXPIRY_UNSTATED) {
         reply_error_format(call->reply,
                            "ERR Only one of EX, PX, EXAT, PXAT or %s arguments can be specified",

@@ -177,3 +177,29 @@ class Judge:
             elif asked.name in ("exec", "discard", "reset") or wanted == corpus.CLOSED:
                 queued.clear()
         return None
+
+
+class UnorderedStores:
+    """Follows a sequence to find the lists that SORT stores in an order that Redis leaves unspecified."""
+
+    def __init__(self):
+        self.story, self.queued = Story(), []
+
+    def executed(self, step, replies):
+        """Each command with its reply. Those of a transaction follow at its EXEC."""
+        for asked, reply in zip(step, replies):
+            if reply == b"+QUEUED\r\n":
+                self.queued.append(asked)
+                continue
+            yield from zip(self.queued, elements(reply) or ()) if asked.name == "exec" else [(asked, reply)]
+            if asked.name in ("exec", "discard"):
+                self.queued = []
+
+    def destinations(self, step, replies):
+        keys = []
+        for asked, reply in self.executed(step, replies):
+            if (asked.name == "sort" and re.match(rb":[1-9]", reply)
+                    and ties.is_unordered(asked.name, asked.words, self.story.probed)):
+                keys.append(ties.Sort(asked.words[3:] if asked.words[0] == b"EVAL" else asked.words).destination)
+            self.story.add(asked, reply)
+        return keys

@@ -8,9 +8,9 @@ import time
 
 import pytest
 
-from compare import sides, ties
+from compare import sides
 from compare.grammar import read_commands
-from compare.judge import Story, elements
+from compare.judge import UnorderedStores, elements
 from compare.sequences import Asked, Sequences, probes
 from compare.values import take_dumps
 from harness import build, corpus, dataset, nodes, programs, references, seeds
@@ -77,32 +77,6 @@ def with_lengths(values, keys):
             return "exists"
         return [entry[1], len(elements(entry[2]))] if entry[0] == b"list" else entry
     return {key: reduced(entry) if key[1] in keys else entry for key, entry in values.items()}
-
-
-class UnorderedStores:
-    """Follows a sequence to find the lists that SORT stores in an order that Redis leaves unspecified."""
-
-    def __init__(self):
-        self.story, self.queued = Story(), []
-
-    def executed(self, step, replies):
-        """Each command with its reply. Those of a transaction follow at its EXEC."""
-        for asked, reply in zip(step, replies):
-            if reply == b"+QUEUED\r\n":
-                self.queued.append(asked)
-                continue
-            yield from zip(self.queued, elements(reply) or ()) if asked.name == "exec" else [(asked, reply)]
-            if asked.name in ("exec", "discard"):
-                self.queued = []
-
-    def destinations(self, step, replies):
-        keys = []
-        for asked, reply in self.executed(step, replies):
-            if (asked.name == "sort" and re.match(rb":[1-9]", reply)
-                    and ties.is_unordered(asked.name, asked.words, self.story.probed)):
-                keys.append(ties.Sort(asked.words[3:] if asked.words[0] == b"EVAL" else asked.words).destination)
-            self.story.add(asked, reply)
-        return keys
 
 
 class Pair:
@@ -206,10 +180,18 @@ def breaks_redis_6(asked):
     return pattern is not None and any(re.fullmatch(pattern, word) for word in asked.words)
 
 
+def has_ambiguous_key(asked):
+    """For Valkey: see test_valkey_drops_the_key()."""
+    key = asked.words[4:5] if asked.words[0] == b"EVAL" else asked.words[1:2]
+    return asked.name == "hsetex" and re.fullmatch(rb"(?i)fields|f?[nx]x", b"".join(key))
+
+
 def run_sequence(pair, side, steps, title):
     stores = UnorderedStores()
     for step in steps:
         if pair.is_old and any(map(breaks_redis_6, step)):
+            continue
+        if "valkey_version" in pair.server and any(map(has_ambiguous_key, step)):
             continue
         client = side.client(2)
         # Redis 6.2 has no SORT_RO.
@@ -271,6 +253,32 @@ def test_truncated_index(pair):
                     [[b"RPUSH", b"list", b"a", b"b", b"c"], *([b"LSET", b"list", index, index] for index in indexes)])
     check(pair.compare("LSET with indexes beyond 32 bits"), "the cluster still follows")
     expect(Connection(pair.node).do("LRANGE", "list", 0, -1), [index.decode() for index in indexes], "the list")
+
+
+@pytest.mark.long
+@programs.with_reference("valkey")
+def test_lax_field_commands(pair):
+    source, hamok = pair.source, Connection(pair.node)
+    for line, reply in [("HSETEX h PXAT junk PXAT 9999999999999 FIELDS 3 a 1 b 2 c 3", 1),
+                        ("HSETEX h KEEPTTL XX keepttl FIELDS 1 a 4", 1),
+                        ("HPERSIST h junk 1 b", [1]), ("HGETDEL h FIFEQ 1 c", ["3"])]:
+        expect(source.ask(line), reply, line)
+        check(pair.compare(line), "the cluster still follows")
+    expect(hamok.ask("HPEXPIRETIME h FIELDS 3 a b c"), [9999999999999, -1, -2], "the expiries")
+
+
+@pytest.mark.long
+@programs.with_reference("valkey")
+def test_valkey_drops_the_key(pair):
+    """Valkey replicates these two commands alike, so its own replica writes the wrong key after the second one."""
+    for line in "HSETEX FIELDS 2 a 1 b 2", "HSETEX nx FNX FIELDS 2 a 1 b 2":
+        pair.reset()
+        expect(pair.source.ask(line), 1, line)
+        expect(pair.await_copy(), "stopped: the source's command failed: hsetex FIELDS: ERR unknown argument: 2", line)
+        check(not pair.replica_has_errors(), "Valkey's replica accepts it")
+        expect(pair.replica.ask("KEYS *"), ["FIELDS"], "the key on Valkey's replica")
+        pair.synchronize()
+        expect(pair.follower.ask("KEYS *"), [line.split()[1]], "a full sync brings the right key")
 
 
 @pytest.mark.long

@@ -869,6 +869,26 @@ Test(source, runs_the_commands_of_valkey_as_redis_8_at_level_15) {
     cr_expect(strstr(source_box_ask(&box, "XINFO GROUPS s"), "entries-read\r\n:0\r\n") != NULL);
 }
 
+#define LAX_FIELD_COMMANDS                                                                         \
+    FULL_RESYNC "$36\r\n" VALKEY_RDB "HSET h a 1 b 2\r\nHGETDEL h junk 1 a\r\n"                    \
+                "HPERSIST h junk 1 b\r\nHSETEX h KEEPTTL keepttl FIELDS 1 b 3\r\n"                 \
+                "HSETEX h PXAT junk PXAT 9999999999999 FIELDS 1 c 4\r\n"
+
+Test(source, accepts_the_lax_field_commands_of_valkey) {
+    follow();
+    RECEIVE(LAX_FIELD_COMMANDS);
+    expect_state(SOURCE_STREAMING, "");
+    EXPECT("HMGET h a b c", "*3\r\n$-1\r\n$1\r\n3\r\n$1\r\n4\r\n");
+}
+
+Test(source, stops_at_a_lax_field_command_at_level_23) {
+    source_box_clear(&box);
+    source_box_begin_at_level(&box, LEVEL_OF_VALKEY_FIELDS - 1);
+    follow();
+    RECEIVE(LAX_FIELD_COMMANDS);
+    expect_state(SOURCE_STOPPED, "FIELDS is missing");
+}
+
 Test(source, takes_valkey_for_redis_7_0_in_a_log_of_level_12) {
     struct storages *storages = storages_create(1);
     storages_raise_level(storages, LEVEL_OF_SHARDS);

@@ -16,12 +16,13 @@ import pytest
 
 from compare import sides
 from compare.grammar import read_commands
-from compare.sequences import Sequences
+from compare.judge import UnorderedStores
+from compare.sequences import Asked, Sequences, probes
 from compare.values import BY_NAME, take_dumps
 from harness import build, corpus, nodes, scope, seeds
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.dataset import all_values, ask_all, normalize
+from harness.dataset import all_values, ask_all, normalize, send_all
 from harness.nodes import RedisServer
 from harness.process import die_with_parent, prctl
 from harness.waits import PATIENCE_SECONDS, await_fact
@@ -214,6 +215,21 @@ def test_corpus():
         check(compare_import(source.aof(), "corpus") > 2000, "the corpus leaves thousands of values")
 
 
+def run_sequence(source, client, title, steps):
+    """The AOF has SORT itself, and each process orders ties by its own hash table. So a list that it stores in an
+    unspecified order is deleted before other commands read it."""
+    stores, batch = UnorderedStores(), []
+    source.flush()
+    for step in steps:
+        batch += step
+        if step is steps[-1] or any(asked.name in ("sort", "exec") for asked in step):
+            send_all(client, [asked.words for asked in batch])
+            if unordered := stores.destinations(batch, sides.read(client, len(batch))):
+                ask_all(client, [[b"DEL", *unordered]])
+            batch = []
+    source.archive(title, [word for step in steps for asked in step for word in asked.words if len(word) == 2])
+
+
 def compare_random_commands(seed, count):
     payloads = {"serialized-value": BY_NAME["serialized-value"].copy()}  # take_dumps() adds to them
     with RedisServer(*Source.SETTINGS) as redis, new_node() as node, mock.patch.dict(BY_NAME, payloads):
@@ -223,10 +239,7 @@ def compare_random_commands(seed, count):
         take_dumps(side)
         sequences = Sequences({name: row for name, row in read_commands(side.value).items() if name in known}, seed)
         for number in range(count):
-            source.flush()
-            commands = [asked.words for step in sequences.make(number) for asked in step]
-            ask_all(side.client(2), commands)
-            source.archive(f"sequence {number}", [word for words in commands for word in words if len(word) == 2])
+            run_sequence(source, side.client(2), f"sequence {number}", sequences.make(number))
         check(compare_import(source.aof(), f"seed {seed}") > count, "the sequences leave values")
         source.rewrite()
         compare_import(source.aof(), f"seed {seed}, rewritten")
@@ -245,6 +258,16 @@ def test_random_commands_with_fresh_seeds():
 
 # --- single cases ----------------------------------------------------------------------------
 
+def test_sort_with_equal_weights():
+    members = " ".join(f"{number} m{number}" for number in range(20))
+    sorts = [Asked.text("SORT z1 BY missing* ALPHA STORE l1"), Asked.text("SORT z1 ALPHA STORE l2")]
+    steps = [[Asked.text(f"ZADD z1 {members}")], *([*probes(sort.name, sort.words), sort] for sort in sorts)]
+    with RedisServer(*Source.SETTINGS) as redis:
+        source = Source(redis)
+        run_sequence(source, sides.Side("redis", redis.address).client(2), "sorts", steps)
+        expect(compare_import(source.aof(), "sorts"), 2, "the sorted set and the list with a specified order")
+
+
 def test_approximate_trimming():
     with RedisServer("appendonly yes") as redis, new_node() as node:
         source = Connection(redis)
@@ -260,6 +283,7 @@ def test_approximate_trimming():
 
 def test_forms_of_other_versions():
     aof = encode("SET k old", "SET k new IFEQ old", "HSETEX h KEEPTTL FIELDS 1 f 1.5",
+                 "HSETEX h KEEPTTL KEEPTTL FIELDS 1 g 1", "HPERSIST h junk 1 f",
                  '''EVAL "redis.call('setbit', 'bits', 1, 1) redis.call('xadd', 's', '1-1', 'f', 'v')" 0''',
                  "MULTI", '''EVAL "redis.call('set', 'half', 1) redis.call('lpush', 'k', 1)" 0''', "EXEC")
     with new_node(aof) as node:

@@ -224,7 +224,9 @@ def test_interruptions(node, tries_both):
     node.kill()
     original = node.directory + "-original"
     os.rename(node.directory, original)
+    pathlib.Path(original, "log-0000000099.new").touch()  # The kill may leave such an unfinished spare segment.
     index, old_names = last_index(original), set(os.listdir(original))
+    unfinished = {path.name for path in pathlib.Path(original).glob("log-*.new")}
     confirmation = ("--recover", "--confirm", index)
     outcomes = set()
     steps = (sign * number for number in itertools.count(1) for sign in (-1, 1))
@@ -255,8 +257,9 @@ def test_interruptions(node, tries_both):
             check(f"2 keys: term 2, last index {index + 1}," in run(node.directory, "--recover").stdout,
                   f"step {step}: the new directory")
         old = pathlib.Path(node.directory, "before-recovery-1")
-        check(all(old.joinpath(name).samefile(pathlib.Path(original, name))
-                  for name in old_names - {"lock", "known-dumps", "last-run"}), f"step {step}: the old files are kept")
+        kept = old_names - {"lock", "known-dumps", "last-run"} - (unfinished if by_start else set())
+        check(all(old.joinpath(name).samefile(pathlib.Path(original, name)) for name in kept),
+              f"step {step}: the old files are kept, but every start deletes unfinished segments")
         outcomes.add((is_committed, by_start))
     expect(len(outcomes), 3, "failures before and after the commit point")
 

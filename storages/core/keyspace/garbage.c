@@ -138,8 +138,10 @@ static void detach_databases(struct storages *storages, struct storages *from) {
     }
 }
 
+/* No entry causes this, and a reload is checked against the rolling digest, so that stays. */
 void storages_unload(struct storages *storages) {
     CHECK(!storages_has_view(storages));
+    uint64_t rolling_digest = storages->rolling_digest;
     storages_drop_source_reader(storages);
     detach_databases(storages, storages);
     storages_reset_slot_index(storages);
@@ -149,6 +151,7 @@ void storages_unload(struct storages *storages) {
     storages_set_engine(storages, NULL, NULL);
     scripts_clear(&storages->scripts);
     libraries_clear(&storages->libraries);
+    storages->rolling_digest = rolling_digest;
 }
 
 void storages_take_garbage(struct storages *storages, struct storages *old) {

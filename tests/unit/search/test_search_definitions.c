@@ -437,6 +437,7 @@ Test(definitions, are_in_snapshots_and_digests) {
     cr_expect_eq(schemas_find(copy, BYTES("x")), schemas_at(copy, 0));
     storages_unload(copy);
     cr_expect_eq(schemas_count(copy), 0);
+    cr_expect_eq(storages_rolling_digest(copy), storages_rolling_digest(storages));
     storages_destroy(copy);
 
     OK("FLUSHALL");

@@ -10,6 +10,8 @@ from harness import scope
 from harness.examples import Section, Step, check_step, run_in_terminal
 from package.machines import CONF, Machine
 
+ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
+
 
 class Site:
     """The machines a.example, b.example and so on, with the package installed."""
@@ -45,6 +47,8 @@ class Site:
             self.machines[name].system.write(CONF, section.configuration())
 
     def systemctl(self, machine, words):
+        if words == ["disable", "--now", "hamok-server"]:
+            words = ["stop", "hamok-server"]
         if words[:2] == ["disable", "--now"]:
             process = self.redis.pop((machine, words[2]))
             process.terminate()
@@ -73,11 +77,13 @@ class Site:
         files = glob.glob(machine.system.root + os.path.join("/session", pattern))
         subprocess.run(["cp", *files, self.machine_at(login).system.path(directory)], check=True, umask=0o022)
 
-    def execute(self, machine, command):
+    def arguments(self, machine, command):
+        """Of a shell that runs the command on that machine. It needs ENVIRONMENT."""
         script = "\n".join(["cd /session", *self.exports, command])
-        return run_in_terminal(["ip", "netns", "exec", machine.name,
-                                *machine.system.inside("bash", "-ec", script)],
-                               env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"})
+        return ["ip", "netns", "exec", machine.name, *machine.system.inside("bash", "-ec", script)]
+
+    def execute(self, machine, command):
+        return run_in_terminal(self.arguments(machine, command), env=ENVIRONMENT)
 
     def run(self, steps):
         """The workstation with the prompt "$" is machine a."""

@@ -60,7 +60,7 @@ def test_install_without_apt(directory, dpkg):
     (directory / "ninja").unlink()
     status, output = run("scripts/install", "build", PATH=path, PKG_CONFIG_LIBDIR=path)
     listed = [line.split()[0] for line in output.splitlines() if line.startswith("    ")][1:]
-    expect((status, listed), (1, ["ninja", "libmicrohttpd", "OpenSSL", "utf8proc", "xxHash"]), output)
+    expect((status, listed), (1, ["ninja", "hiredis", "libmicrohttpd", "OpenSSL", "utf8proc", "xxHash"]), output)
     check("was called" not in output, output)
 
 
@@ -69,7 +69,7 @@ def test_plain_meson_with_another_lua(directory):
     def variable(package, name):
         return pathlib.Path(run("pkg-config", f"--variable={name}", package)[1].strip())
 
-    for package in ("libcrypto", "libssl", "libutf8proc", "libxxhash", "openssl"):
+    for package in ("hiredis", "libcrypto", "libssl", "libutf8proc", "libxxhash", "openssl"):
         shutil.copy(variable(package, "pcfiledir") / f"{package}.pc", directory)
     (directory / "lua-5.1.pc").write_text(f"Name: Lua\nDescription: Lua\nVersion: 5.1.5\nLibs: -L{directory} -lother\n")
     # It exports the internal function, so the server would link, but without its replacements.
@@ -95,10 +95,11 @@ def test_warnings(tmp_path):
         shutil.copy(build.ROOT / "scripts" / name, tmp_path / "scripts")
     (tmp_path / "scripts/install").symlink_to(shutil.which("true"))
     shutil.copy(build.ROOT / "meson_options.txt", tmp_path)
-    (tmp_path / "meson.build").write_text("project('hamok', 'c')\nsubdir('src/server')\n")
+    (tmp_path / "meson.build").write_text("project('hamok', 'c')\nsubdir('src/server')\nsubdir('src/admin')\n")
     source = tmp_path / "src/server/main.c"
-    source.parent.mkdir(parents=True)
-    (source.parent / "meson.build").write_text("executable('hamok-server', 'main.c')\n")
+    for folder, program in (("server", "hamok-server"), ("admin", "hamok")):
+        (tmp_path / "src" / folder).mkdir(parents=True)
+        (tmp_path / "src" / folder / "meson.build").write_text(f"executable('{program}', '../server/main.c')\n")
     start = ("scripts/run", "start", "--nodes", "1", "--port", str(nodes.free_port([])), "--", "--sentinel-port", "0")
 
     source.write_text("int main(void) { return 0; }\n")

@@ -1,9 +1,21 @@
-/* fuzz_admin.c: the input is a URL, and every reply of a node to `hamok status`, and what
- * `hamok restore` reads from hamok-server. */
+/* fuzz_admin.c: the input is a URL, and every reply of a node to `hamok status`, what
+ * `hamok restore` reads from hamok-server, and INFO of a Redis or Sentinel. */
+#include "src/admin/core/copy.h"
 #include "src/admin/core/report.h"
 #include "src/admin/core/restore_plan.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void read_redis(struct bytes info, const struct address *source) {
+    struct address address;
+    struct obstacle obstacle = copy_source_obstacle(info);
+    CHECK((obstacle.cause == NULL) == (obstacle.next == NULL));
+    copy_source_has_fence(info);
+    if (copy_find_master(info, NULL, &address)) CHECK(address.port != 0);
+    if (copy_find_master(info, "mymaster", &address)) CHECK(address.port != 0);
+    copy_needs_discard(info, info, source);
+    copy_state(info, info);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct url url;
@@ -12,6 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         CHECK(address_parse(&again, bytes_of_text(address_text(&url.hosts[0]).text), 1));
         CHECK(address_equal(&again, &url.hosts[0]));
     }
+    read_redis(bytes_of(data, size), &address);
     struct view view = {0};
     struct answer *answer = view_add_answer(&view, &address);
     answer->failure = FAILURE_NONE;

@@ -98,7 +98,8 @@ static const char *describe_wait(const struct node *node) {
                          100.0 * (double)text_number(text_part(line, "done_bytes")) /
                              (double)total);
     if (members_works(node) && node->answer == NULL)
-        return formatted("an answer of %s, which votes (%s)", add.name, node->error);
+        return formatted("an answer of %s, which votes%s%s", add.name,
+                         node->error[0] == '\0' ? "" : ": ", node->error);
     if (node->state == NODE_LEARNING) return formatted("%s to catch up", add.name);
     return formatted("%s to vote (%s%s%.*s)", add.name, verdict_state_name(node),
                      node->trouble.size > 0 ? ": " : "", SPAN(node->trouble));

@@ -210,15 +210,16 @@ static bool write_server_page(const char *path) {
     put_item("78", "Instead of 1, only if the environment variable HAMOK_EX_CONFIG is set: a "
                    "directive is wrong, so a restart would fail again.");
     put_section("See also");
-    puts(
-        ".BR hamok.conf (5),\n.BR hamok\\-init (1),\n.BR hamok\\-backup (1),\n.BR redis\\-cli (1)");
+    puts(".BR hamok (1),\n.BR hamok.conf (5),\n.BR hamok\\-init (1),\n.BR hamok\\-backup (1),\n"
+         ".BR redis\\-cli (1)");
     return true;
 }
 
 /* --- The tools' pages ------------------------------------------------------------------------- */
 
 /* A tool's --help has "usage: SYNOPSIS", further synopses aligned with that one, indented options
- * with two spaces before their text, and paragraphs. `column` is where the current item's text
+ * with two spaces before their text, and paragraphs, which may end with an indented example. The
+ * synopsis of a command of `hamok` begins a subsection. `column` is where the current item's text
  * begins, so that a line that is indented as far continues it. It is 0 outside of an item. */
 static void put_tool_line(char *text, size_t *column, bool *is_synopsis) {
     static const char usage[] = "usage: ";
@@ -241,6 +242,14 @@ static void put_tool_line(char *text, size_t *column, bool *is_synopsis) {
         if (indent > 2) puts(".RE");
     } else if (text[0] == '\0') {
         *column = SIZE_MAX; /* The next line begins a paragraph. */
+    } else if (*column == SIZE_MAX && strncmp(text, "hamok ", strlen("hamok ")) == 0) {
+        fputs(".SS ", stdout);
+        put(text);
+        putchar('\n');
+    } else if (*column == 0 && indent > 0) {
+        puts(".PP\n.nf");
+        put(text + indent);
+        puts("\n.fi");
     } else {
         if (indent < *column) {
             puts(".PP");

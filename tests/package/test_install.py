@@ -47,7 +47,7 @@ def test_install():
         pytest.skip("this checkout has no history to clone")
     work = scope.directory(on_disk=True)
     place = install(build.ROOT, work)
-    for page in ("man1/hamok-server.1", "man1/hamok-backup.1", "man5/hamok.conf.5"):
+    for page in ("man1/hamok.1", "man1/hamok-server.1", "man1/hamok-backup.1", "man5/hamok.conf.5"):
         check(os.path.getsize(os.path.join(place, "share", "man", page)) > 0, page)
     check(os.path.getsize(os.path.join(place, "share", "doc", "hamok-server", "NOTICE")) > 0, "the notices")
     run(os.path.join(place, "bin", "hamok-certificates"), "tls", cwd=work)

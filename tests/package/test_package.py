@@ -10,7 +10,7 @@ import subprocess
 import pytest
 
 from harness import build
-from harness.checks import check
+from harness.checks import check, expect
 from package.machines import CONF, UNIT, Machine, run
 
 pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, pytest.mark.isolated("installed"), pytest.mark.starts_first]
@@ -69,6 +69,21 @@ def test_tools(prepared):
         check(f"usage: {name}" in text and not missing, f"the man page of {name} has its --help: {missing}")
     depends = run("dpkg-deb", "--field", package, "Depends", stdout=subprocess.PIPE, text=True).stdout
     check("redis-tools" in depends and "openssl" in depends, f"the package brings what the tools need: {depends}")
+
+
+def test_hamok(prepared):
+    _, _, system = prepared
+    text = run(system.path("usr/bin/hamok"), "help", "all", stdout=subprocess.PIPE, text=True).stdout
+    with gzip.open(system.path("usr/share/man/man1/hamok.1.gz"), "rt") as file:
+        page = file.read().replace("\\-", "-")
+    expect(re.findall(r"^\.SS (.*)", page, re.M), re.findall(r"\n\n(hamok .*)", text), "a heading for each command")
+    check("\n.nf\nssh root@" in page, "the example stays on its own line")
+    for line, completions in (("re", "restore remove"), ("--setup x cut", "cut-over"), ("help ro", "rotate-secret"),
+                              ("add x --w", "--witness"), ("status --w", ""), ("--setup re", ""), ("backup re", "")):
+        script = (f"source usr/share/bash-completion/completions/hamok; COMP_WORDS=(hamok {line}); "
+                  f"COMP_CWORD={len(line.split())}; $(complete -p hamok | grep -o '_[a-z]*'); echo ${{COMPREPLY[@]}}")
+        found = run("bash", "-ec", script, cwd=system.root, stdout=subprocess.PIPE, text=True).stdout
+        expect(found.strip(), completions, f"the completions of hamok {line}")
 
 
 @pytest.mark.long

@@ -144,18 +144,25 @@ def start_redis(admin):
                                        "export SENTINELS=r.example:26379 SENTINEL_MASTER=mymaster"])
 
 
-def move_in(admin):
+def move_in(admin, has_tls):
+    """Redis has no TLS, so only without it can the application use Hamok's Sentinel ports before the cut-over."""
     screen = admin.type(f"SOURCE_AUTH={REDIS_PASSWORD} hamok follow redis://r.example:26379")
     cut_over = printed(r"run: (hamok .*)", screen)
+    if not has_tls:
+        rules = ["on", ">" + admin.shell("cat hamok-setup/app-password"), "~*", "&*", "+@all"]
+        expect(admin.machines["r"].ask("--no-auth-warning", "-a", REDIS_PASSWORD, "ACL", "SETUSER", "app", *rules),
+               "OK", "Redis accepts the application's new login")
+        admin.application.deploy("moved", admin.client_settings("node"))
     screen = admin.type(cut_over, status=1)
     check(admin.machines["r"].address in screen, "it names the machine of the old Sentinel")
     admin.site.run([Step("r", printed(r"`(systemctl .*?)`", screen), "")])
     admin.application.await_progress()
     admin.type(cut_over)
-    admin.application.deploy("moved", admin.client_settings("node"))
+    if has_tls:
+        admin.application.deploy("moved", admin.client_settings("node"))
+    admin.expect_no_loss("the move")
     for name in "rs":
         admin.site.expect(name, "systemctl disable --now redis-server", "")
-    admin.expect_no_loss("the move")
 
 
 def back_up(admin):
@@ -251,7 +258,7 @@ def test_life_of_a_set_up(prepared, arguments):
     admin = Administrator(prepared)
     start_redis(admin)
     admin.create(f"--sentinel=mymaster {arguments}", 3)
-    move_in(admin)
+    move_in(admin, "--no-tls" not in arguments)
     backup = back_up(admin)
     old_password = change_settings(admin)
     replace_leader(admin)

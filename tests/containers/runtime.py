@@ -61,7 +61,8 @@ def run_image_script(archive, server):
 def build_archive():
     """The image with the server under test. It is built again only if its inputs have changed."""
     CACHE.mkdir(parents=True, exist_ok=True)
-    inputs = [ROOT / "scripts/image", *(ROOT / "scripts/container").glob("*"), build.SERVER]
+    inputs = [ROOT / "scripts/image", *(ROOT / "scripts/container").glob("*"), *(ROOT / "src/tools").glob("*"),
+              build.SERVER, pathlib.Path(build.SERVER).parents[1] / "admin/hamok"]
     digest = hashlib.sha256(b"".join(pathlib.Path(path).read_bytes() for path in sorted(map(str, inputs))
                                      if os.path.isfile(path))).hexdigest()
     archive, stamp = CACHE / "image.tar", CACHE / "image.inputs"

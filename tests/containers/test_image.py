@@ -110,6 +110,19 @@ def test_tools(engine):
         check(done.returncode == 0 and text in done.stdout, done)
 
 
+def test_administration(engine):
+    container = engine.serve(environment={"REDIS_PASSWORD": "sesame", "REDISCLI_AUTH": "sesame"})
+    for command, text in (("status", "leader"), ("cli SET key old", "OK"), ("backup /data/backups", "Wrote /data/"),
+                          ("cli SET key new", "OK"),
+                          ("restore --url redis://localhost --yes /data/backups/backup-*", "is complete"),
+                          ("cli GET key", "old")):
+        done = container.execute("sh", "-c", f"hamok {command}")
+        check(done.returncode == 0 and text in done.stdout, done)
+    container.start_again("restart")
+    await_fact(container.is_healthy, "the node starts with the backups in its directory")
+    stop(container)
+
+
 def test_as_root(engine):
     volume, outside = engine.path(), engine.file("")
     volume.mkdir(0o700)

@@ -102,8 +102,9 @@ static const char *find_servers(void) {
 static void check_no_sentinel(struct remote *server) {
     const char *hosts = remote_sentinels(server);
     if (hosts == NULL || hosts[0] == '\0') return;
-    fail("give your clients Hamok's Sentinel ports. Then run `systemctl disable --now "
-         "redis-sentinel` on those hosts, or send each Sentinel SENTINEL REMOVE NAME",
+    fail("if Redis accepts your clients' new login and TLS, give them Hamok's Sentinel ports. Then "
+         "run `systemctl disable --now redis-sentinel` on those hosts, or send each Sentinel "
+         "SENTINEL REMOVE NAME",
          "%s is still monitored by the Sentinels on%s", remote_name(server), hosts);
 }
 

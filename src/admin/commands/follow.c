@@ -211,6 +211,8 @@ static void note_sentinels(struct move *move) {
     progress("If the Sentinels fail over, repeat this command. Before the cut-over, give your "
              "clients Hamok's Sentinel ports, and stop the old Sentinels on%s.",
              hosts);
+    progress("Until the cut-over, those ports send the clients to Redis, so it must accept their "
+             "login and their TLS. If it cannot, move the clients right after the cut-over.");
 }
 
 static int run(const struct invocation *invocation) {

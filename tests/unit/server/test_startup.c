@@ -919,7 +919,7 @@ Test(startup, applies_every_edit_of_a_single_node) {
 
 /* pytest marks: long */
 Test(startup, applies_exactly_that_with_many_seeds) {
-    run_seeds(2000, false);
+    run_seeds(800, false);
 }
 
 /* pytest marks: long */

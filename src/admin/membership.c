@@ -180,7 +180,7 @@ void membership_store(struct membership *cluster) {
     int voters = members_count_voters(view, NULL);
     progress("The voters are: %s", list);
     if (voters % 2 == 0)
-        progress("Warning: %d voters tolerate no more failures than %d. Next: hamok add HOST, "
+        progress("Warning: %d voters are no safer than %d. Next: hamok add HOST, "
                  "which may be a --witness",
                  voters, voters - 1);
 }

@@ -20,11 +20,10 @@ static bool has_traces(const struct membership *cluster, const struct address *a
 
 static void ask(const struct view *view, const struct node *node, bool has_yes) {
     int voters = members_count_voters(view, node);
-    const char *warning =
-        !node->is_voter   ? ""
-        : voters < 3      ? " The cluster will then survive no failure."
-        : voters % 2 == 0 ? " An even number of voters tolerates no more failures than one less."
-                          : "";
+    const char *warning = !node->is_voter   ? ""
+                          : voters < 3      ? " The cluster will then survive no failure."
+                          : voters % 2 == 0 ? " An even number of voters is no safer than one less."
+                                            : "";
     confirm(has_yes, formatted("Remove %s%s? It can return only with an empty data directory.%s",
                                node->is_voter ? "" : "the learner ", node->name, warning));
 }

@@ -131,7 +131,7 @@ def test_nodes_without_files(cluster):
     lost.start()
     await_fact(lambda: f"hamok add {name} --url {admin.target[1]}\n" in admin.run("status").stdout, "the advice")
     expect_run(admin, 0, "not stored on", "add", name)
-    expect_run(admin, 0, "2 voters tolerate", "remove", f"127.0.0.1:{cluster.leader().address[1]}", "--yes")
+    expect_run(admin, 0, "2 voters are no safer", "remove", f"127.0.0.1:{cluster.leader().address[1]}", "--yes")
     first, second = (node["machine"] for node in admin.await_health("healthy")["nodes"])
     expect_run(admin, 1, "a member already", "add", first.replace("127.0.0.1", "localhost"), "--replace", second)
     expect(len(admin.await_health("healthy")["nodes"]), 2, "the members")

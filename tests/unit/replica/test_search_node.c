@@ -6,6 +6,7 @@
 
 #include "base/sha1.h"
 #include "src/replica/search/search.h"
+#include "src/replica/snapshot/snapshot_internal.h"
 #include "src/replica/state/apply_marker.h"
 #include "src/replica/state/replica_internal.h"
 #include "storages/core/keyspace/work.h"
@@ -590,6 +591,25 @@ Test(search_node, an_installed_snapshot_replaces_the_contents) {
         step(1000);
     }
     ask(clients[follower], COUNT, ":117\r\n");
+    end();
+}
+
+/* As after a received snapshot that could not be loaded. No leader can send another one. */
+Test(search_node, a_node_with_indexes_reloads_its_own_files) {
+    begin(20);
+    struct replica *replica = box.replicas[follower];
+    ask(clients[follower], CREATE COUNT, ":20\r\n");
+    cr_assert(replica_box_snapshot(&box, follower));
+    ask(clients[follower], "FT.CREATE j SCHEMA n TAG\r\nFT.ALIASADD a j\r\nDEL k:1\r\n", ":1\r\n");
+    box.cut[follower] = true;
+    replica_unload(replica);
+    run_ms(100);
+    cr_assert_not(replica_is_unloaded(replica), "%s", replica->reload->problem);
+    cr_expect_eq(replica_statistics(replica)->reloads, 1);
+    box.cut[follower] = false;
+    run_ms(1000);
+    ask(clients[follower], COUNT, ":19\r\n");
+    ask(clients[follower], "FT.SEARCH a * LIMIT 0 0\r\n", ":19\r\n");
     end();
 }
 

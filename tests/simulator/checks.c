@@ -415,12 +415,13 @@ static void check_waiters(struct world *world, const struct node *node) {
     world_violation(world, "on n%u %u wait for a key that is there", node->id, neglected);
 }
 
+/* Also between entries: only an entry may change the digest, which a reload must reproduce. */
 static void check_digest(struct world *world, struct node *node) {
     struct checks *checks = world->checks;
     uint64_t applied = replica_applied_index(node->replica);
-    if (node->is_witness || applied == node->checked_applied) return;
+    if (node->is_witness) return;
+    if (applied != node->checked_applied) check_waiters(world, node);
     node->checked_applied = applied;
-    check_waiters(world, node);
     uint64_t now_ms = (uint64_t)storages_now_ms(replica_storages(node->replica));
     if (now_ms > world->log_ms) world->log_ms = now_ms;
     if (crashing_excuses_digest(node)) return;

@@ -435,11 +435,14 @@ Test(journal_recovery, accepts_an_empty_first_segment_only_after_a_torn_first_wr
     }
 }
 
-/* Lists a directory with one segment, and makes the unused row after it look like a used one. */
+/* Lists a directory with one segment, and makes the unused rows after it look like used ones.
+ * Otherwise the effect of reading them would depend on what the heap happens to contain. */
 static void start_with_stale_row(struct fixture *f) {
     f->journal = journal_create(&f->config);
-    cr_assert(step(f) && f->journal->segment_count == 1 && f->journal->segment_capacity > 1);
-    f->journal->segments[1] = (struct journal_segment){.first_number = 1};
+    cr_assert(step(f) && f->journal->segment_count == 1 && f->journal->segment_capacity > 2);
+    f->journal->segments[1] =
+        (struct journal_segment){.sequence = 2, .size = SEGMENT_SIZE, .first_number = 1};
+    f->journal->segments[2] = (struct journal_segment){.exists = true};
 }
 
 Test(journal_recovery, reads_no_row_after_its_last_segment) {
@@ -448,6 +451,27 @@ Test(journal_recovery, reads_no_row_after_its_last_segment) {
     start_with_stale_row(f);
     expect_ready(f, 0);
     cr_expect_eq(f->journal->segments[0].first_number, 0);
+    destroy(f);
+}
+
+Test(journal_recovery, looks_for_no_head_after_its_last_segment) {
+    struct fixture *f = create();
+    put_used_segment(f, 1);
+    start_with_stale_row(f);
+    while (f->journal->recovery.phase != JOURNAL_PHASE_REPLAY)
+        cr_assert(step(f));
+    cr_expect_eq(f->journal->recovery.segment, 1);
+    expect_ready(f, 1);
+    destroy(f);
+}
+
+Test(journal_recovery, adds_a_row_for_the_writer_if_the_last_segment_is_torn) {
+    struct fixture *f = create();
+    put_used_segment(f, 1);
+    simulated_disk_put(f->disk, LOG_1, SEGMENT_SIZE - 100, BYTES("torn"));
+    expect_ready(f, 1);
+    cr_expect_eq(f->journal->writer.segment, 1);
+    cr_expect_eq(f->journal->segment_count, 2);
     destroy(f);
 }
 

@@ -22,6 +22,20 @@ Test(raft_log_edges, keeps_one_row_per_term) {
     raft_log_clear(&log);
 }
 
+/* The truncation leaves a stale row, which begins right after the compacted entry. */
+Test(raft_log_edges, reads_no_row_after_its_last_term) {
+    struct raft_log log;
+    raft_log_init(&log, &(struct raft_log_base){0});
+    append(&log, 1, ENTRY_DATA, "a");
+    append(&log, 2, ENTRY_DATA, "b");
+    raft_log_cut_after(&log, 1);
+    append(&log, 1, ENTRY_DATA, "c");
+    raft_log_compact(&log, 1);
+    cr_assert_eq(log.term_count, 1);
+    cr_expect_eq(raft_log_term(&log, 2), 1);
+    raft_log_clear(&log);
+}
+
 Test(raft_log_edges, can_be_compacted_to_its_end) {
     struct raft_log log;
     raft_log_init(&log, &(struct raft_log_base){0});

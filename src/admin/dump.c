@@ -91,10 +91,11 @@ void dump_check_kind(const char *path) {
         fail("unpack it, as in: zcat FILE | hamok restore -", "the file is compressed");
 }
 
-const char *dump_check(const char *path, bool is_relaxed, bool (*keep_alive)(void)) {
+const char *dump_check(const char *path, struct dump_rules rules, bool (*keep_alive)(void)) {
     struct buffer output = {0};
     int status = program_run_while(WORDS(program_sibling("hamok-server"), "--check-dump", path,
-                                         "--rdb-version-check", is_relaxed ? "relaxed" : "strict"),
+                                         "--rdb-version-check", rules.version_check, "--lua-memory",
+                                         rules.lua_memory, "--memory-limit", rules.memory_limit),
                                    &output, keep_alive);
     const char *facts = status == 0 ? formatted("%.*s", SPAN(output)) : NULL;
     buffer_clear(&output);

@@ -11,9 +11,13 @@ void dump_spool(const char *argument, int fd, const char *path);
 /* Refuses an AOF and a compressed file, with the way out. */
 void dump_check_kind(const char *path);
 
+/* The cluster's values for the options of --check-dump. */
+struct dump_rules {
+    const char *version_check, *lua_memory, *memory_limit;
+};
 /* The output of hamok-server --check-dump, or NULL if that has printed an error. `keep_alive` is as
  * for program_run_while(). */
-const char *dump_check(const char *path, bool is_relaxed, bool (*keep_alive)(void));
+const char *dump_check(const char *path, struct dump_rules rules, bool (*keep_alive)(void));
 /* Shows what these facts say about the file, and names its users and feeds that are not among
  * `present`, which has the cluster's in the same form, each line between two line feeds. */
 void dump_describe(const char *path, struct bytes facts, const char *present);

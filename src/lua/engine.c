@@ -276,19 +276,28 @@ static uint64_t compile_budget(const struct engine *engine, const struct engine_
     return AT_LEAST + FOR_EACH_BYTE * (uint64_t)program->text.size;
 }
 
-/* NULL after an error reply. */
-static struct image *make_image(struct engine *engine, const struct engine_program *program,
-                                struct engine_room room, struct reply *reply) {
-    restore(engine, engine->base);
-    engine->buffer_bytes = 0;
+static void set_loading_room(struct engine *engine, const struct engine_program *program,
+                             struct engine_room room) {
+    struct engine_room most = engine->config.library_room;
+    if (program->is_library && most.limit != NULL &&
+        (room.limit == NULL || room.bytes > most.bytes))
+        room = (struct engine_room){most.bytes, most.limit, room.watch};
     room.bytes /= 2; /* The image is a copy of the heap. */
     engine_set_room(engine, room);
+}
+
+/* Leaves the program in the heap. False after an error reply. */
+static bool fill_heap(struct engine *engine, const struct engine_program *program,
+                      struct engine_room room, struct reply *reply) {
+    restore(engine, engine->base);
+    engine->buffer_bytes = 0;
+    set_loading_room(engine, program, room);
     jmp_buf exit;
     engine->exit = &exit;
     engine->budget = compile_budget(engine, program);
     engine->pushes_bytes = false;
     costs_begin(engine);
-    struct image *image = NULL;
+    volatile bool is_loaded = false;
     enum engine_outcome stopped = (enum engine_outcome)setjmp(exit);
     if (stopped != 0) {
         refuse_stopped(engine, program, stopped, reply);
@@ -296,14 +305,19 @@ static struct image *make_image(struct engine *engine, const struct engine_progr
         refuse_program(program, "it is no text", reply);
     } else if (lua_cpcall(engine->lua, compile, (void *)program) != 0) {
         refuse_program(program, lua_tostring(engine->lua, -1), reply);
-    } else if (!program->is_library || loading_run(engine, reply)) {
-        engine->heap->toll = 0;
-        engine_set_room(engine, (struct engine_room){0});
-        image =
-            image_create(engine->heap, BASE_TOP, (engine->heap->top + 63) & ~63ull, engine->base);
+    } else {
+        is_loaded = !program->is_library || loading_run(engine, reply);
     }
     engine->exit = NULL;
-    release_memory(engine);
+    engine->heap->toll = 0;
+    engine_set_room(engine, (struct engine_room){0});
+    return is_loaded;
+}
+
+static const struct image *keep_image(struct engine *engine, struct bytes name) {
+    struct image *image =
+        image_create(engine->heap, BASE_TOP, (engine->heap->top + 63) & ~63ull, engine->base);
+    images_add(engine->images, name, image);
     return image;
 }
 
@@ -311,9 +325,10 @@ static const struct image *image_of(struct engine *engine, const struct engine_p
                                     struct reply *reply) {
     const struct image *image = images_find(engine->images, program->name);
     if (LIKELY(image != NULL)) return image;
-    struct image *made = make_image(engine, program, (struct engine_room){0}, reply);
-    if (made != NULL) images_add(engine->images, program->name, made);
-    return made;
+    if (fill_heap(engine, program, (struct engine_room){0}, reply))
+        image = keep_image(engine, program->name);
+    release_memory(engine);
+    return image;
 }
 
 bool engine_compile(struct engine *engine, const struct engine_program *program,
@@ -324,14 +339,14 @@ bool engine_compile(struct engine *engine, const struct engine_program *program,
 bool engine_load(struct engine *engine, const struct engine_program *program,
                  struct engine_room room, struct engine_listener *listener, struct reply *reply) {
     engine->listener = listener;
-    struct image *image = make_image(engine, program, room, reply);
+    bool is_loaded = fill_heap(engine, program, room, reply);
     engine->listener = NULL;
-    if (image == NULL) return false;
-    if (images_find(engine->images, program->name) == NULL)
-        images_add(engine->images, program->name, image);
-    else
-        memory_release(image);
-    return true;
+    if (listener != NULL)
+        listener->heap_bytes = engine->heap->top;
+    else if (is_loaded && images_find(engine->images, program->name) == NULL)
+        (void)keep_image(engine, program->name);
+    release_memory(engine);
+    return is_loaded;
 }
 
 /* --- a run --------------------------------------------------------------------------------------

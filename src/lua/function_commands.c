@@ -13,15 +13,46 @@
 /* --- FCALL --------------------------------------------------------------------------------------
  */
 
+/* A stored library has no functions if a limit has fallen, or if a release before 0.24 took it from
+ * a file. */
+static void refuse_unknown(const struct command_call *call, const struct functions *functions) {
+    const struct libraries *libraries = storages_libraries(call->storages);
+    for (uint32_t i = 0; i < libraries_count(libraries); i++) {
+        struct bytes name = library_name(libraries_at(libraries, i));
+        if (functions_first_of(functions, name) != NULL) continue;
+        reply_error_format(call->reply,
+                           "ERR Function not found: the library '%.*s' cannot be loaded, and "
+                           "FUNCTION LOAD REPLACE with its code shows why",
+                           (int)name.size, name.data);
+        return;
+    }
+    reply_error(call->reply, "ERR Function not found");
+}
+
+/* A run takes the library's heap, and as much again if this node has no image. The room leaves a
+ * quarter of the free memory unused. True after an error reply. */
+static bool lacks_room(const struct command_call *call, const struct function *function) {
+    if (LIKELY(function->heap_bytes <= MEMBER_MINIMUM_BYTES) ||
+        storages_level(call->storages) < LEVEL_OF_RESTORE)
+        return false;
+    struct engine_room room = caller_room(call->storages);
+    if (room.limit == NULL || function->heap_bytes / 2 * 3 <= room.bytes) return false;
+    reply_error_format(call->reply, "OOM loading the library '%.*s' would exceed %s",
+                       (int)function->library.size, function->library.data,
+                       memory_limit_name(room.limit).text);
+    return true;
+}
+
 static void run_fcall(struct command_call *call) {
     struct runner *runner = runner_with_functions(call->storages);
     const struct function *function = functions_find(&runner->functions, call->args[1]);
     uint32_t key_count;
     if (function == NULL) {
-        reply_error(call->reply, "ERR Function not found");
+        refuse_unknown(call, &runner->functions);
         return;
     }
     if (!runner_read_key_count(call, "ERR Bad number of keys provided", &key_count)) return;
+    if (lacks_room(call, function)) return;
     struct shebang shebang = {.is_there = true, .flags = function->flags};
     const struct library *library =
         libraries_find(storages_libraries(call->storages), function->library);
@@ -88,30 +119,6 @@ static void refuse_count(struct command_call *call) {
 /* --- changes ------------------------------------------------------------------------------------
  */
 
-static bool is_free(const struct functions *functions, struct bytes library,
-                    const struct buffer *found, struct reply *reply) {
-    struct function **places = (struct function **)(void *)found->data;
-    for (size_t i = 0; i < found->size / sizeof(*places); i++) {
-        const struct function *other = functions_find(functions, places[i]->name);
-        if (other == NULL || bytes_equal(other->library, library)) continue;
-        reply_error_format(reply, "ERR Function %.*s already exists", (int)places[i]->name.size,
-                           places[i]->name.data);
-        return false;
-    }
-    return true;
-}
-
-/* What a library will have beside `functions`; false after an error reply. */
-static bool find_functions(struct engine *engine, struct engine_room room,
-                           const struct functions *functions, struct bytes name, struct bytes text,
-                           struct buffer *found, struct reply *reply) {
-    if (!functions_load(engine, room, name, text, found, reply)) return false;
-    if (found->size == 0) reply_error(reply, "ERR No functions registered");
-    if (found->size > 0 && is_free(functions, name, found, reply)) return true;
-    functions_release(found);
-    return false;
-}
-
 static void note_need_of_valkey(struct command_call *call) {
     if (effects_are_on(call->storages))
         effects_note_need(storages_effects(call->storages), EFFECTS_NEED_VALKEY_LIBRARY);
@@ -121,13 +128,13 @@ static void note_need_of_valkey(struct command_call *call) {
 static bool load_library(struct command_call *call, struct bytes name, struct bytes text) {
     struct runner *runner = runner_with_functions(call->storages);
     struct buffer found = {0};
-    if (!find_functions(runner->engine, caller_room(call->storages), &runner->functions, name, text,
-                        &found, call->reply))
+    if (!functions_admit(runner->engine, caller_room(call->storages), &runner->functions, name,
+                         text, &found, call->reply))
         return false;
     functions_add(&runner->functions, name, &found);
     if (functions_first_of(&runner->functions, name)->needs_valkey) note_need_of_valkey(call);
     storages_put_library(call->storages, name, text);
-    runner->functions.changes = storages_libraries(call->storages)->changes;
+    functions_note_change(&runner->functions, storages_libraries(call->storages));
     return true;
 }
 
@@ -164,7 +171,7 @@ static void run_delete(struct command_call *call) {
         return;
     }
     functions_remove(&runner->functions, call->args[2]);
-    runner->functions.changes = storages_libraries(call->storages)->changes;
+    functions_note_change(&runner->functions, storages_libraries(call->storages));
     reply_ok(call->reply);
 }
 
@@ -215,8 +222,8 @@ static bool restore_library(struct restoring *restoring, struct bytes text, stru
         reply_error_format(reply, "ERR Library '%.*s' already exists", (int)name.size, name.data);
     } else if (!restoring->replaces && libraries_find(&restoring->all, name) != NULL) {
         reply_error_format(reply, "ERR Library %.*s already exists", (int)name.size, name.data);
-    } else if (find_functions(restoring->engine, caller_room(restoring->storages),
-                              &restoring->functions, name, text, &found, reply)) {
+    } else if (functions_admit(restoring->engine, caller_room(restoring->storages),
+                               &restoring->functions, name, text, &found, reply)) {
         functions_add(&restoring->functions, name, &found);
         libraries_put(&restoring->restored, name, text);
         good = true;
@@ -300,7 +307,7 @@ static void run_restore(struct command_call *call) {
                                  library_text(libraries_at(&restoring.restored, i)));
         functions_clear(&runner->functions);
         runner->functions = restoring.functions;
-        runner->functions.changes = present->changes;
+        functions_note_change(&runner->functions, present);
         restoring.functions = (struct functions){0};
         reply_ok(call->reply);
     }
@@ -419,7 +426,7 @@ void function_reply_stats(struct command_call *call, const struct running_script
     reply_bulk_text(call->reply, "libraries_count");
     reply_integer(call->reply, libraries_count(storages_libraries(call->storages)));
     reply_bulk_text(call->reply, "functions_count");
-    reply_integer(call->reply, (int64_t)runner_look(call->storages).functions);
+    reply_integer(call->reply, (int64_t)runner_look(call->storages, UINT64_MAX).functions);
 }
 
 static void run_stats(struct command_call *call) {

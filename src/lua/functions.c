@@ -123,8 +123,10 @@ bool functions_load(struct engine *engine, struct engine_room room, struct bytes
         functions_release(found);
         return false;
     }
-    for (size_t i = 0; i < found->size / sizeof(struct function *); i++)
+    for (size_t i = 0; i < found->size / sizeof(struct function *); i++) {
         places(found)[i]->needs_valkey = gatherer.listener.uses_server;
+        places(found)[i]->heap_bytes = gatherer.listener.heap_bytes;
+    }
     return true;
 }
 
@@ -132,6 +134,36 @@ void functions_release(struct buffer *found) {
     for (size_t i = 0; i < found->size / sizeof(struct function *); i++)
         memory_release(places(found)[i]);
     buffer_clear(found);
+}
+
+static bool is_free(const struct functions *functions, struct bytes library,
+                    const struct buffer *found, struct reply *reply) {
+    struct function **places = (struct function **)(void *)found->data;
+    for (size_t i = 0; i < found->size / sizeof(*places); i++) {
+        const struct function *other = functions_find(functions, places[i]->name);
+        if (other == NULL || bytes_equal(other->library, library)) continue;
+        reply_error_format(reply, "ERR Function %.*s already exists", (int)places[i]->name.size,
+                           places[i]->name.data);
+        return false;
+    }
+    return true;
+}
+
+bool functions_admit(struct engine *engine, struct engine_room room,
+                     const struct functions *functions, struct bytes name, struct bytes text,
+                     struct buffer *found, struct reply *reply) {
+    if (!functions_load(engine, room, name, text, found, reply)) return false;
+    if (found->size == 0) reply_error(reply, "ERR No functions registered");
+    if (found->size > 0 && is_free(functions, name, found, reply)) return true;
+    functions_release(found);
+    return false;
+}
+
+/* Three quarters of the usable memory, which is what FUNCTION LOAD gets on an empty node. */
+struct engine_room functions_room(const struct memory_limit *limit) {
+    const uint64_t reserve = 32 << 20, all = limit->process_bytes;
+    if (all == 0) return (struct engine_room){0};
+    return (struct engine_room){(all > 2 * reserve ? all - reserve : all / 2) / 4 * 3, limit};
 }
 
 /* --- changes ------------------------------------------------------------------------------------
@@ -166,18 +198,83 @@ void functions_add(struct functions *functions, struct bytes library, struct buf
     buffer_clear(found);
 }
 
+void functions_note_change(struct functions *functions, const struct libraries *libraries) {
+    uint32_t loaded = functions->table == NULL ? 0 : table_size(functions->by_library);
+    functions->changes = libraries->changes - (loaded < libraries_count(libraries));
+}
+
 void functions_follow(struct functions *functions, struct engine *engine,
                       const struct libraries *libraries) {
     if (LIKELY(functions->changes == libraries->changes)) return;
     functions_clear(functions);
+    /* While a library did not load, another may have taken the name of one of its functions. */
+    const struct functions none = {0};
+    const struct functions *rivals =
+        engine_config(engine)->level >= LEVEL_OF_RESTORE ? functions : &none;
     for (uint32_t i = 0; i < libraries_count(libraries); i++) {
         const struct library *library = libraries_at(libraries, i);
         struct buffer found = {0};
         struct reply nowhere = {.protocol = 2};
-        /* It was loaded once; with less lua-memory now it may fail, on every node alike. */
-        if (functions_load(engine, (struct engine_room){0}, library_name(library),
-                           library_text(library), &found, &nowhere))
+        /* It may fail, on every node alike: only the engine's configuration limits it. */
+        if (functions_admit(engine, (struct engine_room){0}, rivals, library_name(library),
+                            library_text(library), &found, &nowhere))
             functions_add(functions, library_name(library), &found);
     }
     functions->changes = libraries->changes;
+}
+
+/* --- files ----------------------------------------------------------------------------------- */
+
+static enum error complain(const struct engine *engine, struct bytes library, struct bytes error,
+                           char complaint[static SOURCE_ERROR_MAX + 1]) {
+    struct bytes name = bytes_slice(library, 0, 100);
+    struct bytes reason = bytes_slice(bytes_slice(error, 0, error.size - 2), strlen("-ERR "), 180);
+    const struct memory_limit *limit = engine_config(engine)->library_room.limit;
+    bool lacks_room = bytes_equal(bytes_slice(error, 0, 4), BYTES("-OOM"));
+    struct buffer text = {0};
+    buffer_append_format(&text, "the function library '%.*s' ", (int)name.size, name.data);
+    if (lacks_room)
+        buffer_append_format(&text, "is too large for a node with %llu MB of memory",
+                             (unsigned long long)(limit->process_bytes >> 20));
+    else
+        buffer_append_format(&text, "cannot be loaded (%.*s)", (int)reason.size, reason.data);
+    buffer_append_format(&text, ": %s, or run FUNCTION DELETE on the server that wrote the file",
+                         lacks_room ? "add memory" : "correct it");
+    source_copy_error(complaint, buffer_bytes(&text));
+    buffer_clear(&text);
+    return lacks_room ? ERROR_FULL : ERROR_MALFORMED;
+}
+
+enum error functions_check(struct engine *engine, struct growth_watch *watch,
+                           const struct libraries *libraries,
+                           char complaint[static SOURCE_ERROR_MAX + 1]) {
+    struct functions functions = {0};
+    struct buffer found = {0}, text = {0};
+    struct reply reply = {.out = &text, .protocol = 2};
+    enum error error = ERROR_NONE;
+    for (uint32_t i = 0; error == ERROR_NONE && i < libraries_count(libraries); i++) {
+        const struct library *library = libraries_at(libraries, i);
+        if (functions_admit(engine, (struct engine_room){.watch = watch}, &functions,
+                            library_name(library), library_text(library), &found, &reply))
+            functions_add(&functions, library_name(library), &found);
+        else
+            error = complain(engine, library_name(library), buffer_bytes(&text), complaint);
+    }
+    functions_clear(&functions);
+    buffer_clear(&text);
+    return error;
+}
+
+enum error functions_check_offline(const struct libraries *libraries, struct functions_host host,
+                                   char complaint[static SOURCE_ERROR_MAX + 1]) {
+    if (libraries_count(libraries) == 0) return ERROR_NONE;
+    struct memory_limit limit = {.process_bytes = host.process_bytes};
+    struct engine *engine =
+        engine_create(&(struct engine_config){.region = host.region,
+                                              .memory = host.lua_memory,
+                                              .level = LEVEL_NEWEST,
+                                              .library_room = functions_room(&limit)});
+    enum error error = functions_check(engine, NULL, libraries, complaint);
+    engine_destroy(engine);
+    return error;
 }

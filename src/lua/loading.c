@@ -7,6 +7,8 @@
 #include "src/lua/vm/shebang.h"
 
 static const uint64_t LOAD_UNITS = 200 * 1000 * 1000; /* half a second, as in Redis */
+/* For each byte that a listener copies. Only the budget limits those copies, to about 3 MB. */
+static const uint64_t COPY_UNITS = 64;
 
 /* --- redis.register_function ---------------------------------------------------------------------
  * Its arguments, by their places on the stack; 0: not given. */
@@ -96,9 +98,14 @@ static bool is_name(struct bytes name) {
     return name.size > 0;
 }
 
+static void charge_registration(lua_State *lua, uint64_t units) {
+    if (engine_of(lua)->config.level >= LEVEL_OF_RESTORE) library_charge(lua, units);
+}
+
 /* In any case: FCALL does not tell them apart. */
 static bool is_taken(lua_State *lua, int functions, struct bytes name) {
     for (lua_pushnil(lua); lua_next(lua, functions) != 0; lua_pop(lua, 1)) {
+        charge_registration(lua, 1 + name.size / 32);
         struct bytes other;
         other.data = lua_tolstring(lua, -2, &other.size);
         if (bytes_equal_ignoring_case(name, other)) return true;
@@ -118,7 +125,7 @@ static int register_function(lua_State *lua) {
     const char *problem = count == 1 ? read_table(lua, &given) : read_pair(lua, &given);
     if (problem != NULL) return values_raise(lua, problem);
 
-    struct bytes name, description;
+    struct bytes name, description = {0};
     name.data = lua_tolstring(lua, given.name, &name.size);
     if (!is_name(name))
         return values_raise(lua, "ERR Library names can only contain letters, numbers, or "
@@ -135,6 +142,7 @@ static int register_function(lua_State *lua) {
     /* Also if nobody listens: a number becomes a string here, which takes memory. */
     if (given.description != 0)
         description.data = lua_tolstring(lua, given.description, &description.size);
+    charge_registration(lua, COPY_UNITS * (name.size + description.size));
     struct engine_listener *listener = engine_of(lua)->listener;
     if (listener == NULL) return 0;
     listener->hear(listener, name, given.description == 0 ? NULL : &description, given.flags);

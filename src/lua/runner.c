@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "storages/core/command/restrictions.h"
+#include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/compatibility.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/work.h"
@@ -29,9 +30,12 @@ struct runner *runner_of(struct storages *storages) {
         .as_redis_8 = storages_replies_as_redis_8(storages),
         .reports_redis_8 = compatibility_reports_redis_8(settings),
     };
+    if (LIKELY(wanted.level >= LEVEL_OF_RESTORE))
+        wanted.library_room = functions_room(&storages_meter(storages)->limit);
     if (LIKELY(runner != NULL)) {
         const struct engine_config *config = engine_config(runner->engine);
         if (LIKELY(config->memory == wanted.memory && config->level == wanted.level &&
+                   config->library_room.bytes == wanted.library_room.bytes &&
                    config->as_redis_8 == wanted.as_redis_8 &&
                    config->reports_redis_8 == wanted.reports_redis_8))
             return runner;
@@ -296,10 +300,11 @@ void runner_shrink_images(struct storages *storages, uint64_t size) {
     if (runner != NULL) engine_shrink_images(runner->engine, size);
 }
 
-struct runner_figures runner_look(struct storages *storages) {
+struct runner_figures runner_look(struct storages *storages, uint64_t process_bytes) {
     bool has_libraries = libraries_count(storages_libraries(storages)) > 0;
     const struct runner *runner = storages_engine(storages);
-    if (has_libraries && (runner == NULL || !runner->is_running))
+    bool is_large_enough = process_bytes >= storages_meter(storages)->limit.process_bytes;
+    if (has_libraries && is_large_enough && (runner == NULL || !runner->is_running))
         runner = runner_with_functions(storages);
     if (runner == NULL) return (struct runner_figures){0};
     return (struct runner_figures){

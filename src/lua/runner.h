@@ -47,4 +47,6 @@ struct runner_figures {
     uint64_t size, images; /* bytes: of Lua, and of the images of programs */
     uint32_t functions;
 };
-struct runner_figures runner_look(struct storages *storages);
+/* It loads the libraries first, unless this node's `process_bytes` are less than the log's limit
+ * assumes: the limit is about to fall. */
+struct runner_figures runner_look(struct storages *storages, uint64_t process_bytes);

@@ -184,7 +184,8 @@ static bool write_server_page(const char *path) {
     put_item(
         "--check-dump FILE",
         "Verify the RDB file FILE without keeping its keys. Print their number, an estimate of "
-        "their memory, and the users and feeds that a restore would leave out.");
+        "their memory, and the users and feeds that a restore would leave out. Function libraries "
+        "are run, within --lua-memory and --memory-limit.");
     put_item("--convert-dump IN OUT",
              "Convert the RDB file IN for another server and write it to OUT. A dump needs this if "
              "it has hash fields with an expiry. --for valkey keeps their expiry in the format of "

@@ -41,6 +41,12 @@ enum error live_load_feed(struct storages *storages, struct bytes piece) {
     return error;
 }
 
+uint32_t live_load_library_count(const struct storages *storages) {
+    const struct rdb_reader *reader = storages->source_reader;
+    bool has_all = reader != NULL && rdb_reader_head_is_read(reader);
+    return has_all ? libraries_count(&storages->libraries) : 0;
+}
+
 void live_load_finish(struct storages *storages) {
     storages_need_modules(storages, rdb_reader_statistics(storages->source_reader).modules);
     storages_drop_source_reader(storages);

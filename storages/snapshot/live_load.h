@@ -9,6 +9,9 @@
 void live_load_begin(struct storages *storages, int64_t now_ms);
 /* After an error, storages->source_reader has the reason. */
 enum error live_load_feed(struct storages *storages, struct bytes piece) MUST_USE;
+/* The function libraries of the file that is being loaded. 0 until its head is read, which normally
+ * has them all. */
+uint32_t live_load_library_count(const struct storages *storages);
 /* After rdb_reader_end() has succeeded. */
 void live_load_finish(struct storages *storages);
 /* Deletes what has been loaded. */

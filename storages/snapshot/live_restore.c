@@ -55,13 +55,16 @@ void live_restore_load(struct storages *storages, uint64_t id, uint64_t offset,
     struct restore_state *restore = &storages->restore;
     if (restore->id != id || restore->phase != RESTORE_LOADING || restore->loaded_bytes != offset)
         return;
-    enum error error = live_load_feed(storages, piece);
     restore->loaded_bytes += piece.size;
-    bool is_last = restore->loaded_bytes >= restore->total_bytes;
-    if (is_last) error = rdb_reader_end(storages->source_reader);
-    if (error != ERROR_NONE)
+    if (live_load_feed(storages, piece) != ERROR_NONE) reject_file(storages);
+}
+
+void live_restore_finish(struct storages *storages) {
+    const struct restore_state *restore = &storages->restore;
+    if (restore->phase != RESTORE_LOADING || restore->loaded_bytes < restore->total_bytes) return;
+    if (rdb_reader_end(storages->source_reader) != ERROR_NONE)
         reject_file(storages);
-    else if (is_last)
+    else
         complete_restore(storages);
 }
 

@@ -19,8 +19,10 @@ struct restore_file {
 void live_restore_begin(struct storages *storages, struct restore_file file);
 /* Deletes the old data. */
 void live_restore_clear(struct storages *storages, uint64_t id);
-/* Loads the piece that begins at `offset`. The last one completes the restore. */
+/* Loads the piece that begins at `offset`. */
 void live_restore_load(struct storages *storages, uint64_t id, uint64_t offset, struct bytes piece);
+/* Call after each piece. After the last one, it completes the restore or rejects the file. */
+void live_restore_finish(struct storages *storages);
 /* Ends the restore as interrupted, failed or cancelled. Deleted data stays missing. */
 void live_restore_abort(struct storages *storages, uint64_t id, enum restore_result result,
                         struct bytes error);

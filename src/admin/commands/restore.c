@@ -35,8 +35,8 @@ static struct {
     struct target target; /* its seeds are all members */
     struct view view;     /* at the start */
     const char *folder;   /* for safety backups, and the copy of an input that is no file */
-    bool is_relaxed;      /* rdb-version-check */
-    const char *present;  /* the cluster's users and feeds, for dump_describe() */
+    struct dump_rules rules;
+    const char *present; /* the cluster's users and feeds, for dump_describe() */
     struct address leader;
     struct connection *connection;
     int64_t id;         /* of the last BEGIN, or 0 */
@@ -178,7 +178,7 @@ static bool take_safety_backup(void) {
     struct bytes written = text_directive(buffer_bytes(&output), "Wrote");
     const char *path = formatted("%.*s/dump.rdb", SPAN(written));
     buffer_clear(&output);
-    if (status == 0 && dump_check(path, restore.is_relaxed, read_info) != NULL) {
+    if (status == 0 && dump_check(path, restore.rules, read_info) != NULL) {
         restore.safety = path;
         progress("The safety backup is %s", path);
         return true;
@@ -296,6 +296,13 @@ static const char *list_names(const char *kind, const char *const *request) {
     return text;
 }
 
+/* `usual` is for a user who may not run CONFIG GET. */
+static const char *read_setting(const char *name, const char *usual) {
+    const redisReply *reply = call(WORDS("CONFIG", "GET", name));
+    bool has_value = reply != NULL && reply->elements == 2 && reply->element[1]->str != NULL;
+    return has_value ? formatted("%s", reply->element[1]->str) : usual;
+}
+
 /* Returns the leader. */
 static const struct node *open_cluster(const struct invocation *invocation) {
     restore.target = *target_open(invocation);
@@ -313,10 +320,11 @@ static const struct node *open_cluster(const struct invocation *invocation) {
     for (size_t i = target->seed_count; i < view->answer_count && i < URL_HOSTS_MAX; i++)
         target->seeds[target->seed_count++] = view->answers[i].address;
     restore.connection = target_connect(target, &leader->answer->address);
-    const redisReply *reply = call(WORDS("CONFIG", "GET", "rdb-version-check"));
-    restore.is_relaxed =
-        reply != NULL && reply->elements == 2 &&
-        text_is(bytes_of(reply->element[1]->str, reply->element[1]->len), "relaxed");
+    int64_t limit = answer_number(leader->answer, "raft_memory_limit_bytes");
+    restore.rules =
+        (struct dump_rules){.version_check = read_setting("rdb-version-check", "strict"),
+                            .lua_memory = read_setting("lua-memory", "1gb"),
+                            .memory_limit = formatted("%lld", (long long)(limit > 0 ? limit : 0))};
     const char *users = list_names("user", WORDS("ACL", "USERS"));
     restore.present = formatted("%s%s", users, list_names("feed", WORDS("RAFT", "FEED", "LIST")));
     disconnect();
@@ -357,7 +365,7 @@ static void check_and_ask(const struct invocation *invocation, const struct node
                           const char *path) {
     dump_check_kind(path);
     progress("Checking %s", path);
-    const char *output = dump_check(path, restore.is_relaxed, NULL);
+    const char *output = dump_check(path, restore.rules, NULL);
     if (output == NULL)
         fail("remove the cause above, or choose another file",
              "the file cannot be restored, and nothing was changed");

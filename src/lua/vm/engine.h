@@ -56,8 +56,8 @@ struct engine_host {
     bool can_undo;            /* out, by call(): stopping the run now would lose no data */
 };
 
-/* The last level that changed the engine or its libraries. They behave at all later levels as at
- * this one, because library_level() reports no higher one. */
+/* The last level that changed how programs run. They behave at all later levels as at this one,
+ * because library_level() reports no higher one. */
 enum { ENGINE_LEVEL_NEWEST = LEVEL_OF_REDIS_8 };
 
 struct engine_config {
@@ -66,6 +66,8 @@ struct engine_config {
     uint32_t level;
     bool as_redis_8;      /* redis-compatibility is 8 */
     bool reports_redis_8; /* in redis.REDIS_VERSION */
+    /* The most for loading a library, whatever room the caller has. */
+    struct engine_room library_room;
 };
 struct engine *engine_create(const struct engine_config *config);
 void engine_destroy(struct engine *engine); /* NULL is allowed. */
@@ -85,11 +87,13 @@ bool engine_compile(struct engine *engine, const struct engine_program *program,
 struct engine_listener {
     void (*hear)(struct engine_listener *listener, struct bytes name,
                  const struct bytes *description, uint32_t flags); /* NULL: it has none */
-    bool uses_server; /* out: the library has looked up Valkey's name `server` */
+    bool uses_server;    /* out: the library has looked up Valkey's name `server` */
+    uint64_t heap_bytes; /* out */
 };
 
 /* Compiles a script or loads a library anew, so the result does not depend on which images this
- * node has. `listener` is NULL for a script. False after an error reply. */
+ * node has. `listener` is NULL for a script. A library gets its image at its first run. False after
+ * an error reply. */
 bool engine_load(struct engine *engine, const struct engine_program *program,
                  struct engine_room room, struct engine_listener *listener,
                  struct reply *reply) MUST_USE;

@@ -5,12 +5,14 @@
 #include "src/replica/source/source_apply.h"
 
 #include "base/hash.h"
+#include "src/lua/runner.h"
 #include "src/replica/session/run.h"
 #include "src/replica/state/replica_internal.h"
 #include "src/replica/state/request_record.h"
 #include "src/replica/state/source_entry.h"
 #include "src/replica/state/source_planted.h"
 #include "storages/core/keyspace/allowance.h"
+#include "storages/snapshot/live_load.h"
 #include "storages/snapshot/live_restore.h"
 #include "storages/snapshot/source.h"
 
@@ -129,9 +131,20 @@ static void apply_run(struct replica *replica, const struct entry_header *header
     buffer_clear(&scratch);
 }
 
+/* Whether a piece has brought a library that does not load. `before` is the count before it. */
+static bool has_bad_library(struct storages *storages, uint32_t before,
+                            char complaint[static SOURCE_ERROR_MAX + 1]) {
+    return storages_level(storages) >= LEVEL_OF_RESTORE &&
+           live_load_library_count(storages) > before &&
+           functions_check(runner_of(storages)->engine, &storages_meter(storages)->watch,
+                           storages_libraries(storages), complaint) != ERROR_NONE;
+}
+
 static void apply_step(struct replica *replica, const struct entry_header *header,
                        const struct source_entry *entry) {
     struct storages *storages = replica->storages;
+    uint32_t library_count = live_load_library_count(storages);
+    char complaint[SOURCE_ERROR_MAX + 1];
     switch (entry->step) {
     case SOURCE_BEGIN:
         source_begin_sync(storages, &(struct source_sync){.id = entry->data,
@@ -141,6 +154,8 @@ static void apply_step(struct replica *replica, const struct entry_header *heade
     case SOURCE_PIECE:
         source_note_heard(storages, entry->source_offset);
         source_load(storages, entry->data);
+        if (has_bad_library(storages, library_count, complaint))
+            source_stop(storages, SOURCE_STOP_BROKEN, bytes_of_text(complaint));
         break;
     case SOURCE_LOADED:
         source_finish_sync(storages);
@@ -177,6 +192,10 @@ static void apply_step(struct replica *replica, const struct entry_header *heade
         break;
     case SOURCE_RESTORE_PIECE:
         live_restore_load(storages, entry->generation, entry->from, entry->data);
+        if (has_bad_library(storages, library_count, complaint))
+            live_restore_abort(storages, entry->generation, RESTORE_FAILED,
+                               bytes_of_text(complaint));
+        live_restore_finish(storages);
         break;
     case SOURCE_RESTORE_ABORT:
         live_restore_abort(storages, entry->generation, (enum restore_result)entry->detail,

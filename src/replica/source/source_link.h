@@ -35,8 +35,7 @@ struct source_settings {
     uint16_t announced_port;
     uint64_t timeout_us; /* repl-timeout */
     bool is_out_of_memory;
-    bool
-        awaits_bootstrap; /* the first settings, which affect a full sync, are not in the log yet */
+    bool awaits_bootstrap; /* the log lacks the first settings or the memory limit */
 };
 
 struct source_link; /* Opaque. */

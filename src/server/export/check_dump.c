@@ -8,9 +8,13 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/lua/functions.h"
+#include "src/server/config/config.h"
 #include "src/server/config/config_text.h"
 #include "src/server/os/clock.h"
 #include "src/server/os/file_access.h"
+#include "src/server/os/memory_usage.h"
+#include "src/server/os/system_memory.h"
 #include "src/server/peer/identity.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
@@ -24,6 +28,8 @@ struct dump_check {
     struct rdb_reader *reader;
     uint64_t keys, memory_bytes;
     unsigned highest_db;
+    bool is_relaxed;
+    struct functions_host host;
 };
 
 static void measure_key(void *context, uint8_t db, const struct item *item) {
@@ -74,6 +80,15 @@ static bool verify_file(const struct dump_check *check) {
     return false;
 }
 
+static bool verify_libraries(const struct dump_check *check) {
+    char complaint[SOURCE_ERROR_MAX + 1];
+    if (functions_check_offline(storages_libraries(check->storages), check->host, complaint) ==
+        ERROR_NONE)
+        return true;
+    fprintf(stderr, "hamok-server: %s can't be loaded: %s\n", check->name, complaint);
+    return false;
+}
+
 static void print_named(const char *kind, struct bytes name) {
     struct buffer quoted = {0};
     config_quote(&quoted, name);
@@ -114,25 +129,47 @@ static void print_findings(const struct dump_check *check) {
     print_dump_feeds(check);
 }
 
+static bool read_option(struct dump_check *check, const char *name, const char *value) {
+    if (strcmp(name, "--rdb-version-check") == 0) {
+        check->is_relaxed = strcmp(value, "relaxed") == 0;
+        return check->is_relaxed || strcmp(value, "strict") == 0;
+    }
+    int64_t bytes;
+    if (!config_parse_memory(bytes_of_text(value), &bytes) || bytes < 0) return false;
+    if (strcmp(name, "--memory-limit") == 0) {
+        if (bytes > 0) check->host.process_bytes = (uint64_t)bytes;
+        return bytes == 0 || bytes >= 1 << 20;
+    }
+    check->host.lua_memory = (uint64_t)bytes;
+    return strcmp(name, "--lua-memory") == 0 && bytes >= 1 << 20 && bytes <= LUA_MEMORY_MAX;
+}
+
 int check_dump_main(int count, char **arguments) {
-    bool has_mode = count == 3 && strcmp(arguments[1], "--rdb-version-check") == 0;
-    bool is_relaxed = has_mode && strcmp(arguments[2], "relaxed") == 0;
-    if (count != 1 && !is_relaxed && !(has_mode && strcmp(arguments[2], "strict") == 0)) {
-        fprintf(stderr, "hamok-server: usage: hamok-server --check-dump FILE "
-                        "[--rdb-version-check relaxed]\n");
+    uint64_t system_bytes = system_memory_read("").limit, data_bytes = memory_data_limit();
+    struct dump_check check = {
+        .name = arguments[0],
+        .host = {.lua_memory = LUA_MEMORY_MAX,
+                 .process_bytes = system_bytes < data_bytes ? system_bytes : data_bytes}};
+    bool is_valid = count % 2 == 1;
+    for (int i = 1; is_valid && i < count; i += 2)
+        is_valid = read_option(&check, arguments[i], arguments[i + 1]);
+    if (!is_valid) {
+        fprintf(stderr,
+                "hamok-server: usage: hamok-server --check-dump FILE "
+                "[--rdb-version-check relaxed] [--memory-limit SIZE] [--lua-memory SIZE]\n");
         return 1;
     }
     uint64_t hash_seed;
     entropy_fill(&hash_seed, sizeof(hash_seed));
-    struct dump_check check = {.name = arguments[0], .storages = storages_create(hash_seed)};
+    check.storages = storages_create(hash_seed);
     check.reader = rdb_reader_create(&(struct rdb_read_options){.storages = check.storages,
                                                                 .mode = RDB_IMPORT,
                                                                 .now_ms = (int64_t)wall_clock_ms(),
                                                                 .keeps_configuration = true,
-                                                                .is_relaxed = is_relaxed,
+                                                                .is_relaxed = check.is_relaxed,
                                                                 .visit = measure_key,
                                                                 .context = &check});
-    bool is_good = verify_file(&check);
+    bool is_good = verify_file(&check) && verify_libraries(&check);
     if (is_good) print_findings(&check);
     rdb_reader_destroy(check.reader);
     storages_destroy(check.storages);

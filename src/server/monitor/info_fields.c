@@ -253,7 +253,10 @@ DEFINE_NUMBER(total_system_memory, facts->server->process_memory)
 static struct storages *storages_of(const struct info_facts *facts) {
     return replica_storages(facts->server->replica);
 }
-DEFINE_NUMBER(used_memory_lua, runner_look(storages_of(facts)).size)
+static struct runner_figures lua_figures(const struct info_facts *facts) {
+    return runner_look(storages_of(facts), facts->server->process_memory);
+}
+DEFINE_NUMBER(used_memory_lua, lua_figures(facts).size)
 DEFINE_NUMBER(memory_not_counted, facts->server->used_memory - server_counted_memory(facts->server))
 DEFINE_NUMBER(garbage, storages_garbage(replica_storages(facts->server->replica)))
 DEFINE_NUMBER(freed_later,
@@ -264,11 +267,11 @@ DEFINE_NUMBER(present_excess_ms,
               memory_control_excess(&facts->server->memory_control, facts->now_us).present_us /
                   1000)
 DEFINE_NUMBER(used_memory_scripts_eval,
-              storages_scripts(storages_of(facts))->size + runner_look(storages_of(facts)).images)
+              storages_scripts(storages_of(facts))->size + lua_figures(facts).images)
 DEFINE_NUMBER(used_memory_functions, storages_libraries(storages_of(facts))->size)
 DEFINE_NUMBER(used_memory_scripts, used_memory_scripts_eval(facts) + used_memory_functions(facts))
 DEFINE_NUMBER(cached_scripts, scripts_count(storages_scripts(storages_of(facts))))
-DEFINE_NUMBER(functions, runner_look(storages_of(facts)).functions)
+DEFINE_NUMBER(functions, lua_figures(facts).functions)
 DEFINE_NUMBER(libraries, libraries_count(storages_libraries(storages_of(facts))))
 static void print_lua_human(const struct info_facts *facts, struct buffer *out) {
     append_human(out, used_memory_lua(facts));

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/lua/functions.h"
 #include "src/replica/state/snapshot.h"
 #include "src/server/config/claim_directives.h"
 #include "src/server/config/client_ports.h"
@@ -248,6 +249,27 @@ static bool conflicts_with_cluster_mode(struct import *import) {
     return true;
 }
 
+/* True if it has failed. A backup of Hamok may have a library that its cluster could not load
+ * either, and may be the last copy of the keys. */
+static bool has_bad_library(struct import *import, bool is_backup) {
+    struct server *server = import->server;
+    struct planned_setting planned = bootstrap_own_plan(server)->settings[CONFIG_LUA_MEMORY_ROW];
+    int64_t lua_memory = planned.source == SETTING_DEFAULT ? LUA_MEMORY_MAX : planned.value;
+    struct functions_host host = {server->script_region, (uint64_t)lua_memory,
+                                  server->process_memory};
+    char complaint[SOURCE_ERROR_MAX + 1];
+    enum error error =
+        functions_check_offline(storages_libraries(import->storages), host, complaint);
+    if (error == ERROR_NONE) return false;
+    import->failed = !is_backup || error == ERROR_FULL;
+    if (import->failed)
+        buffer_append_format(import->error, "%s/%s can't be imported: %s", server->directory,
+                             import->name, complaint);
+    else
+        log_line(&server->log, LOG_LEVEL_WARNING, "In %s, %s", import->name, complaint);
+    return import->failed;
+}
+
 /* For the files of Redis and Valkey. True if it has failed. A restore never follows. */
 static bool continue_as_replica(struct import *import) {
     if (restore_is_pending(import->server)) return false;
@@ -293,6 +315,7 @@ static bool finish_reading(struct import *import) {
     if (needs_higher_level(import)) return fail_for_level(import);
     storages_need_modules(import->storages, rdb_reader_statistics(import->reader).modules);
     if (take_modules(import) || conflicts_with_cluster_mode(import)) return true;
+    if (has_bad_library(import, rdb_reader_is_ours(import->reader))) return true;
     if (!rdb_reader_is_ours(import->reader) && continue_as_replica(import)) return true;
     if (rdb_reader_is_of_redis_8(import->reader)) bootstrap_prefer_redis_8(import->server);
     take_slots(import);
@@ -356,7 +379,7 @@ static bool read_piece(struct import *import) {
 static bool finish_log(struct import *import) {
     struct aof_statistics statistics = aof_reader_statistics(import->log_reader);
     if (needs_higher_level(import)) return fail_for_level(import);
-    if (take_modules(import)) return true;
+    if (take_modules(import) || has_bad_library(import, false)) return true;
     if (conflicts_with_cluster_mode(import) || continue_as_replica(import)) return true;
     if (statistics.has_newer_base) bootstrap_prefer_redis_8(import->server);
     take_digest(import);

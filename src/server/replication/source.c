@@ -8,6 +8,7 @@
 #include "src/server/acl/logins.h"
 #include "src/server/replication/source_socket.h"
 #include "src/server/state/process_memory.h"
+#include "storages/core/keyspace/allowance.h"
 #include "storages/snapshot/source.h"
 
 struct source_driver {
@@ -167,6 +168,13 @@ static bool is_out_of_memory(const struct server *server) {
     return max != 0 && server_counted_memory(server) > max;
 }
 
+/* Only that limit stops a function library of the source that is too large for a member. */
+static bool awaits_memory_limit(const struct server *server) {
+    struct storages *storages = replica_storages(server->replica);
+    return storages_level(storages) >= LEVEL_OF_RESTORE &&
+           storages_meter(storages)->limit.node == 0;
+}
+
 static struct source_settings settings_of(const struct server *server) {
     const struct config *config = &server->config;
     int64_t port = CONFIG_NUMBER(config, REPLICA_ANNOUNCE_PORT);
@@ -179,7 +187,7 @@ static struct source_settings settings_of(const struct server *server) {
         .announced_port = (uint16_t)port,
         .timeout_us = (uint64_t)CONFIG_NUMBER(config, REPL_TIMEOUT) * 1000 * 1000,
         .is_out_of_memory = is_out_of_memory(server),
-        .awaits_bootstrap = server->startup->is_closed,
+        .awaits_bootstrap = server->startup->is_closed || awaits_memory_limit(server),
     };
 }
 

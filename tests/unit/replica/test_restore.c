@@ -8,6 +8,7 @@
 #include "src/replica/state/source_entry.h"
 #include "storages/core/effects/effects.h"
 #include "storages/core/keyspace/storages.h"
+#include "storages/core/scripts/libraries.h"
 #include "tests/unit/fixtures/restore_box.h"
 
 #define EXPECT(client, command, start) expect_start(ask(client, command), start, command)
@@ -273,6 +274,15 @@ Test(restore, does_not_take_the_next_restore_for_its_own) {
     expect_start(answer(admin), "-UNKNOWN", "the piece");
 }
 
+Test(restore, loads_a_function_library) {
+    file.size = 0;
+    buffer_append_bytes(&file, BYTES("REDIS0010\xf5\x37#!lua name=l\n"
+                                     "redis.register_function('f',function()end)"
+                                     "\xff\0\0\0\0\0\0\0\0"));
+    restore_all();
+    cr_expect_eq(libraries_count(storages_libraries(replica_storages(leader()))), 1);
+}
+
 Test(restore, rejects_a_corrupt_file) {
     static const struct {
         struct bytes file;
@@ -282,6 +292,7 @@ Test(restore, rejects_a_corrupt_file) {
         {BYTES("not a dump"), "not an RDB file"},
         {BYTES("REDIS0009\0\1k\1v\xff\1\0\0\0\0\0\0\0"), "checksum"},
         {BYTES("REDIS0009\0\1k\1v\xff\0\0\0\0\0\0\0\0x"), "cannot load the file"},
+        {BYTES("REDIS0010\xf5\x0e#!lua name=l\n(\xff\0\0\0\0\0\0\0\0"), "library 'l'"},
         {BYTES("REDIS0009\xfa\x10hamok-incomplete\0011\xff\0\0\0\0\0\0\0\0"), "has no data"},
     };
     struct buffer good = file;

@@ -656,6 +656,28 @@ Test(source, the_lag_is_unknown_without_a_link) {
     cr_expect_eq(lag(1), -1);
 }
 
+Test(source, a_library_that_does_not_load_stops_the_full_sync) {
+    follow();
+    RECEIVE(FULL_RESYNC "$34\r\nREDIS0010\xf5\x0e#!lua name=l\n(\xff\0\0\0\0\0\0\0\0");
+    expect_state(SOURCE_STOPPED, "library 'l'");
+}
+
+Test(source, a_failover_is_stuck_if_three_probes_in_a_row_see_it) {
+    cr_expect_not(source_link_sees_stuck_failover(box.link));
+    synchronize();
+    for (uint32_t i = 0; i < 3; i++) {
+        cr_expect_not(source_link_sees_stuck_failover(box.link));
+        source_box_receive(&box, SOURCE_PROBE,
+                           BYTES("$124\r\nmaster_replid:" SOURCE_BOX_ID "\r\n"
+                                 "master_repl_offset:100\r\n"
+                                 "master_failover_state:failover-in-progress\r\n\r\n"));
+        source_box_run(&box, second_us);
+    }
+    cr_expect(source_link_sees_stuck_failover(box.link));
+    answer_probe(SOURCE_BOX_ID, 100);
+    cr_expect_not(source_link_sees_stuck_failover(box.link));
+}
+
 Test(source, the_lag_grows_while_the_stream_stalls) {
     synchronize();
     int64_t heard_ms = state()->heard_ms;

@@ -318,7 +318,8 @@ Test(caches, an_invalidation_that_resp2_has_lost_follows_the_switch_to_resp3) {
     session->protocol = 2;
     (void)ask(client, "GET b\r\n");
     move(B, C, "b");
-    EXPECT(after(0, client), "");
+    session_note_protocol(replica_of(client), session);
+    EXPECT(after(SECOND, client), "");
     session->protocol = 3;
     session_note_protocol(replica_of(client), session);
     EXPECT(after(SECOND, client), ALL_INVALID);

@@ -34,8 +34,8 @@ void file_job_start(struct file_job *job, struct ev_loop *loop) {
     ev_async_init(&job->watcher, on_ended);
     job->watcher.data = job;
     if (loop != NULL) ev_async_start(loop, &job->watcher);
-    job->has_thread =
-        thread_start(&job->thread, job->name != NULL ? job->name : "hamok-file-job", run, job);
+    job->has_thread = (job->has_small_stack ? thread_start_small : thread_start)(
+        &job->thread, job->name != NULL ? job->name : "hamok-file-job", run, job);
     if (job->has_thread) return;
     errno = EAGAIN;
     (job->fail != NULL ? job->fail : job->work)(job->context);

@@ -17,7 +17,8 @@ struct file_job {
     /* If no thread can be started, this runs on the caller's, with errno set. NULL: `work` does. */
     void (*fail)(void *context);
     void *context;
-    const char *name; /* of the thread; NULL: hamok-file-job */
+    const char *name;     /* of the thread; NULL: hamok-file-job */
+    bool has_small_stack; /* for a few system calls: see thread_start_small() */
 
     bool is_running; /* until `done` is called */
     bool has_thread;

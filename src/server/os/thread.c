@@ -23,15 +23,30 @@ void thread_limit_stacks(void) {
     (void)pthread_attr_destroy(&attributes);
 }
 
-bool thread_start(pthread_t *thread, const char *name, void *(*run)(void *), void *argument) {
+static bool start_with(const pthread_attr_t *attributes, pthread_t *thread, const char *name,
+                       void *(*run)(void *), void *argument) {
     sigset_t blocked, before;
     sigfillset(&blocked);
     for (int i = 0; i < THREAD_FAULTS; i++)
         sigdelset(&blocked, thread_faults[i]);
     pthread_sigmask(SIG_SETMASK, &blocked, &before);
-    bool started = pthread_create(thread, NULL, run, argument) == 0;
+    bool started = pthread_create(thread, attributes, run, argument) == 0;
     if (started) (void)pthread_setname_np(*thread, name);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return started;
+}
+
+bool thread_start(pthread_t *thread, const char *name, void *(*run)(void *), void *argument) {
+    return start_with(NULL, thread, name, run, argument);
+}
+
+bool thread_start_small(pthread_t *thread, const char *name, void *(*run)(void *), void *argument) {
+    enum { STACK_BYTES = 128 << 10 };
+    pthread_attr_t attributes;
+    if (pthread_attr_init(&attributes) != 0) return false;
+    (void)pthread_attr_setstacksize(&attributes, STACK_BYTES);
+    bool started = start_with(&attributes, thread, name, run, argument);
+    (void)pthread_attr_destroy(&attributes);
     return started;
 }
 

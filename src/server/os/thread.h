@@ -18,6 +18,9 @@ void thread_limit_stacks(void);
 /* `name`: of 15 characters at most. False: there is none. */
 bool thread_start(pthread_t *thread, const char *name, void *(*run)(void *),
                   void *argument) MUST_USE;
+/* The same with a stack of 128 KiB, because a whole stack counts against RLIMIT_DATA. */
+bool thread_start_small(pthread_t *thread, const char *name, void *(*run)(void *),
+                        void *argument) MUST_USE;
 
 /* Joins a thread that has done its work, without waiting for it: a thread of idle priority may not
  * get the CPU for its last instructions for a long time. If it has not exited yet, a later call

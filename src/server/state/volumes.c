@@ -68,7 +68,8 @@ struct volumes *volumes_create(const struct server *server) {
                                      .done = take_measurement,
                                      .fail = skip_measurement,
                                      .context = volumes,
-                                     .name = "hamok-volumes"};
+                                     .name = "hamok-volumes",
+                                     .has_small_stack = true};
     measure(volumes);
     take_measurement(volumes);
     ev_timer_init(&volumes->timer, on_timer, 1, 1);

@@ -3,13 +3,13 @@
 
 #include "src/replica/state/replica_internal.h"
 
-struct member_memory replica_member_memory(const struct replica *replica, uint32_t node) {
+struct member_usage replica_member_memory(const struct replica *replica, uint32_t node) {
     CHECK(node <= RAFT_NODES_MAX);
     const struct free_memory_report *report = &replica->free_memory.reports[node];
-    if (report->process_bytes == 0) return (struct member_memory){0};
+    if (report->process_bytes == 0) return (struct member_usage){0};
     int64_t used_bytes = (int64_t)report->process_bytes - report->free_bytes;
-    struct member_memory memory = {.limit_bytes = report->process_bytes,
-                                   .used_bytes = used_bytes > 0 ? (uint64_t)used_bytes : 0};
+    struct member_usage memory = {.limit_bytes = report->process_bytes,
+                                  .used_bytes = used_bytes > 0 ? (uint64_t)used_bytes : 0};
     if (replica_knows_as_witness(replica, node)) return memory;
 
     struct fullest_member member = {.process_bytes = report->process_bytes,

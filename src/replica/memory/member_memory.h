@@ -7,7 +7,7 @@
 struct replica;
 
 /* Zeroed: it has not reported. */
-struct member_memory {
+struct member_usage {
     uint64_t limit_bytes, used_bytes;
     bool is_low;  /* full, or nearly so; never a witness */
     bool is_full; /* and writes are refused for it, because nothing is evicted */
@@ -15,4 +15,4 @@ struct member_memory {
 
 /* Of any member, including this node. The report is outdated while that member is unreachable or
  * loads its data. */
-struct member_memory replica_member_memory(const struct replica *replica, uint32_t node);
+struct member_usage replica_member_memory(const struct replica *replica, uint32_t node);

@@ -16,7 +16,7 @@ struct member_status {
     struct node_figures figures;
     enum member_condition condition;
     char name[MEMBER_HOST_MAX + sizeof("[]:65535")]; /* its host; with the port if that is shared */
-    struct member_memory memory;                     /* zeroed: unknown */
+    struct member_usage memory;                      /* zeroed: unknown */
     char version[32];                                /* empty: unknown */
     uint16_t http_port;                              /* 0: none, or unknown */
     bool has_lag;

@@ -427,7 +427,7 @@ static void put_disk(struct disk_report disk, struct buffer *out) {
     if (disk.state == DISK_STATE_STALLED) put_number(out, "disk_wait_ms", disk.waited_us / 1000);
 }
 
-static void put_memory(struct member_memory memory, struct buffer *out) {
+static void put_memory(struct member_usage memory, struct buffer *out) {
     if (memory.limit_bytes == 0) return;
     put_text(out, "memory", memory.is_full ? "full" : memory.is_low ? "low" : "ok");
     put_number(out, "memory_bytes", memory.used_bytes);

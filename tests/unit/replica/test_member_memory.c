@@ -29,7 +29,7 @@ static void report(uint32_t node, struct free_memory_measurement measurement) {
 
 Test(member_memory, is_zero_until_the_member_reports) {
     uint32_t leader = begin();
-    struct member_memory memory = replica_member_memory(box.replicas[leader], 3 - leader);
+    struct member_usage memory = replica_member_memory(box.replicas[leader], 3 - leader);
     cr_expect(memory.limit_bytes == 0 && memory.used_bytes == 0);
     cr_expect(!memory.is_low && !memory.is_full);
     replica_box_clear(&box);
@@ -57,7 +57,7 @@ Test(member_memory, follows_the_last_report) {
         report(leader, (struct free_memory_measurement){.free_bytes = 500LL * MB,
                                                         .evicts = memory_cases[i].leader_evicts});
         report(node, (struct free_memory_measurement){.free_bytes = memory_cases[i].free_mb * MB});
-        struct member_memory memory = replica_member_memory(box.replicas[leader], node);
+        struct member_usage memory = replica_member_memory(box.replicas[leader], node);
         const char *name = memory_cases[i].name;
         cr_expect_eq(memory.limit_bytes, (uint64_t)LIMIT_MB * MB, "%s", name);
         cr_expect_eq(memory.used_bytes, memory_cases[i].used_mb * MB, "%s", name);

@@ -21,7 +21,7 @@ from harness.nodes import RedisServer
 from harness.waits import await_fact
 
 KEYS = 1500
-BEGIN, FIRST_PIECE, SECOND_PIECE = 8, 10, 11  # the numbers of these requests
+BEGIN, FIRST_PIECE, SECOND_PIECE = 7, 9, 10  # the numbers of these requests
 
 
 def dump_of_redis(script, *arguments):

@@ -15,7 +15,7 @@ import threading
 
 import pytest
 
-from harness import build, nodes
+from harness import admin, build, nodes
 from harness.checks import check
 from harness.connection import Connection
 from harness.examples import Section, Step, check_step, parse_session, run_in_terminal
@@ -97,6 +97,8 @@ def make_built_checkout(shell):
         (scripts / name).symlink_to(shutil.which("true"))
     built.mkdir(parents=True)
     (built / "hamok-server").symlink_to(shell.server)
+    (built.parent / "admin").mkdir()
+    (built.parent / "admin/hamok").symlink_to(admin.PROGRAM)
 
 
 @contextlib.contextmanager

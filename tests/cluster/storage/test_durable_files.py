@@ -94,6 +94,8 @@ def test_life_of_a_directory():
 def test_no_private_copies():
     """Covers the paths that the traces do not reach."""
     sources = build.ROOT / "src"
-    callers = {path.name for path in sources.rglob("*.[ch]")
+    callers = {str(path.relative_to(sources)) for path in sources.rglob("*.[ch]")
                if re.search(r"\b(rename|renameat2?|directory_sync)\(", path.read_text())}
-    expect(callers, {"disk.c", "durable_file.c", "durable_file.h"}, "files that rename, or sync an open directory")
+    of_server = {"server/disk/disk.c", "server/os/durable_file.c", "server/os/durable_file.h"}
+    of_admin = {"admin/files.c", "admin/setup.c"}  # That program shares no code with the server.
+    expect(callers, of_server | of_admin, "files that rename, or sync an open directory")

@@ -13,7 +13,7 @@ OWN_BLOCKS = {"workloads": ["workloads", "workloads-leader", "workloads-cpu"], "
               "witness": ["witness", "witness-cluster"], "standalone": ["standalone", "standalone-pipelines"],
               **{part: [part] for part in ("peers", "etcd", "latency", "restart", "memory", "vectors", "shards",
                                            "migration", "after-load", "write-cache", "slow-script", "disk-space",
-                                           "everysec")}}
+                                           "everysec", "restore")}}
 README_BLOCKS = {"workloads": "workloads-summary"}
 # A table, and the line that names its version and machine if they are not those of the block `machine`.
 BLOCK = re.compile(r"<!-- ([\w-]+) -->\n\n(\|.*?)(?:\n\n\*(Hamok [^\n]*)\.\*)?\n\n<!-- END -->", re.DOTALL)

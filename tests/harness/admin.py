@@ -119,7 +119,7 @@ class SetUp(Admin):
                 self.start(host)
         self.await_health("healthy")
 
-    def start(self, host):
+    def install(self, host):
         """Copies the folder to a new machine, with its own paths and address. `command[1]` is its hamok.conf."""
         machine, address = os.path.join(scope.directory(), "etc"), HOSTS.get(host, host)
         subprocess.run(["cp", "-r", os.path.join(self.path, host), machine], check=True)
@@ -131,5 +131,8 @@ class SetUp(Admin):
             file.truncate()
             announced = f"[{host}]" if ":" in host else host
             file.write("".join(lines) + f"bind {address}\nannounce {announced}:6379\n")
-        self.nodes[host] = Process([build.SERVER, machine + "/hamok.conf"], machine + ".log")
+        return Process([build.SERVER, machine + "/hamok.conf"], machine + ".log")
+
+    def start(self, host):
+        self.nodes[host] = self.install(host)
         self.nodes[host].start()

@@ -256,9 +256,7 @@ def test_setup():
         text = (path / name).read_text()
         check(f"raft-secret {secret}\n" in text and secret not in old_common, name)
         expect("raft-history 1h" in text, not name.startswith("c."), name)
-    setup.start("d.example")
-    subprocess.run([*setup.nodes["d.example"].command, "--check-config"], check=True, capture_output=True)
-    setup.nodes.pop("d.example").kill()
+    subprocess.run([*setup.install("d.example").command, "--check-config"], check=True, capture_output=True)
     subprocess.run(["rm", "-r", path / "d.example"], check=True)
 
     machine.write_text(re.sub("raft-secret .*", f"raft-secret {secret}", old_file))

@@ -52,6 +52,7 @@ def test_single_node(pattern, arguments, directory):
         delete(node, pattern)
         await_notice(node)
         left = set(os.listdir(node.directory))
+        left |= {name.removesuffix(".new") for name in left}  # The disk thread may be creating a spare segment.
         check(REFUSAL in Connection(node).ask("SET a 2"), "a write is refused")
         expect(node.do("GET", "a"), "1", "a read")
         await_fact(lambda: "[-]disk failed" in web.get(node, "/readyz").text, "/readyz names the disk")

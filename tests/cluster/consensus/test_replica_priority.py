@@ -2,7 +2,7 @@
 import pytest
 
 from harness import build, nodes
-from harness.checks import check, expect
+from harness.checks import expect
 from harness.connection import Connection
 from harness.sentinels import NAME, Cluster, ask, fields
 from harness.waits import await_fact
@@ -39,7 +39,7 @@ def test_preferred_node_leads():
         await_leadership(third)
         expect(ask(third, "CONFIG SET slave-priority 0"), "+OK", "the old name")
         await_leadership(first)
-        check("its replica-priority is 0" in third.log(), "the server log has the reason")
+        await_fact(lambda: "its replica-priority is 0" in third.log(), "the server log has the reason")
         await_fact(lambda: ask(first.sentinel, FAILOVER).startswith("-NOGOODSLAVE"), "as in Redis")
 
         expect(ask(second, "REPLICAOF NO ONE"), "+OK", "a manual failover")

@@ -3,6 +3,7 @@ import pytest
 
 from harness.checks import expect
 from harness.connection import Connection
+from harness.waits import await_fact
 
 pytestmark = pytest.mark.cluster(nodes=1)
 
@@ -16,6 +17,12 @@ redis.register_function('tested', function(keys, args) %s end)"""
 # Collects garbage, and changes only what the call itself has created.
 HARMLESS = """local own = {} for i = 1, 100000 do own[i % 9] = {i, count, cache.x, nested.list[1]} end
     count = count return redis.call('INCR', 'n')"""
+
+
+@pytest.fixture(autouse=True)
+def has_memory_limit(cluster):
+    """A new limit in the log replaces the Lua engine, and the new one warns again."""
+    await_fact(lambda: Connection(cluster[0]).info("raft_memory_limit_bytes") not in (None, "0"), "the limit is set")
 
 
 def warnings(node, text):

@@ -15,11 +15,14 @@ pytestmark = pytest.mark.http
 
 NOTICE = "were deleted or moved while this node was running"
 REFUSAL = "CLUSTERDOWN this node's data files were deleted: not executed"
+LAST_SPARE = "log-0000000004"
 SOON = ["--raft-unsealed-timeout", "200"]
 EVERYSEC = ["--appendonly", "yes", "--appendfsync", "everysec"]
 
 
 def delete(node, pattern="*"):
+    """A spare segment that was being created would appear after the deletion, so this waits for the last one."""
+    await_fact(lambda: pathlib.Path(node.directory, LAST_SPARE).exists(), "the spare segments are ready")
     for path in pathlib.Path(node.directory).glob(pattern):
         if path.is_dir():
             shutil.rmtree(path)
@@ -52,7 +55,6 @@ def test_single_node(pattern, arguments, directory):
         delete(node, pattern)
         await_notice(node)
         left = set(os.listdir(node.directory))
-        left |= {name.removesuffix(".new") for name in left}  # The disk thread may be creating a spare segment.
         check(REFUSAL in Connection(node).ask("SET a 2"), "a write is refused")
         expect(node.do("GET", "a"), "1", "a read")
         await_fact(lambda: "[-]disk failed" in web.get(node, "/readyz").text, "/readyz names the disk")

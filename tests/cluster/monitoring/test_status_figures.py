@@ -97,19 +97,10 @@ def test_last_save():
         expect(web.status(node)["node"]["last_save_time"], saved, "the dump's time after a restart")
 
 
-def await_memory(node, wanted):
-    """`wanted` has the state and the limit in MB of each member."""
-    def shown():
-        return {member["name"]: (member.get("memory"), member.get("memory_limit_bytes", 0) // MB)
-                for member in web.status(node)["members"]}
-    await_fact(lambda: shown() == {web.name(member): figures for member, figures in wanted}, "the members' memory")
-
-
-def await_command(node, summary, command):
-    def is_advised():
-        health = web.status(node)["health"]
-        return summary in health["summary"] and health["command"] == command
-    await_fact(is_advised, f"{summary!r}, with {command!r}")
+def shown_memory(node):
+    """The state and the limit in MB of each member."""
+    return {member["name"]: (member.get("memory"), member.get("memory_limit_bytes", 0) // MB)
+            for member in web.status(node)["members"]}
 
 
 @pytest.mark.full
@@ -119,20 +110,30 @@ def test_memory_of_the_members():
     large, small, witness = cluster.nodes
     for node, limit in ((large, "256mb"), (small, "48mb"), (witness, "128mb")):
         node.command += ["--memory-limit", limit]
+
+    def memory_with(figures):
+        return {web.name(large): ("ok", 256), web.name(small): figures, web.name(witness): ("ok", 128)}
+
+    def await_full(node, figures, command=None):
+        """Buffers that are released make room again, and so does the estimate for a node that is down."""
+        def is_shown():
+            memory_limits.exhaust(writer, "queue")
+            health = web.status(node)["health"]
+            is_advised = f"node {web.name(small)} is full" in health["summary"] and health["command"] == command
+            return shown_memory(node) == memory_with(figures) and (command is None or is_advised)
+        await_fact(is_shown, f"{figures}, with {command!r}")
+
     with cluster:
         for node in cluster.nodes:
-            await_memory(node, [(large, ("ok", 256)), (small, ("ok", 48)), (witness, ("ok", 128))])
-        memory_limits.exhaust(Connection(large), "queue")
-        is_full = f"The memory of node {web.name(small)} is full"
+            await_fact(lambda node=node: shown_memory(node) == memory_with(("ok", 48)), "the members' memory")
+        writer = Connection(large)
         for node in cluster.nodes:
-            await_memory(node, [(large, ("ok", 256)), (small, ("full", 48)), (witness, ("ok", 128))])
-            await_command(node, is_full, f"hamok add NEW --replace {web.name(small)}")
-        full, = (member for member in web.status(large)["members"] if member["memory"] == "full")
+            await_full(node, ("full", 48), f"hamok add NEW --replace {web.name(small)}")
+        full, = (member for member in web.status(large)["members"] if member["name"] == web.name(small))
         check(36 * MB <= full["memory_bytes"] <= 48 * MB, f"the full node's use: {full}")
 
         small.kill()
-        for node in (large, witness):
-            await_memory(node, [(large, ("ok", 256)), (small, (None, 0)), (witness, ("ok", 128))])
-        await_command(large, is_full, f"hamok remove {web.name(small)}")
+        await_full(large, (None, 0), f"hamok remove {web.name(small)}")
+        await_full(witness, (None, 0))
         expect(large.do("RAFT", "REMOVE", full["id"]), "+OK", "the advice can be followed")
         nodes.await_ok(large, "SET key value")

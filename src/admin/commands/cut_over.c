@@ -19,6 +19,7 @@ static struct remote replicas[REPLICAS_MAX];
 static struct remote *servers[1 + REPLICAS_MAX]; /* Redis, and the replicas that can be fenced */
 static size_t replica_count, server_count;
 static const char *reopen_command;
+static const char *unchecked = ""; /* former replicas that may have become masters */
 
 static bool is_following(void) {
     return copy_state(move->node->info, move->redis.info) != COPY_NONE;
@@ -57,18 +58,22 @@ static void leave(void) {
     }
 }
 
+static bool replica_address(struct bytes line, struct address *address) {
+    const struct address *source = &move->redis.endpoint.address;
+    if (!answer_line_address(line, address)) return false;
+    /* Redis means its own machine, which may not be ours. */
+    if (address_is_loopback(address) && !address_is_loopback(source))
+        memcpy(address->host, source->host, HOST_SIZE);
+    return true;
+}
+
 /* Advances `info` to its next replica, and asks that one. Its `info` is empty after a failure. */
 static struct remote *next_replica(struct bytes *info) {
-    const struct address *source = &move->redis.endpoint.address;
     for (struct bytes line;
          replica_count < REPLICAS_MAX && text_next_numbered(info, "slave", &line);) {
         struct remote *replica = &replicas[replica_count];
-        struct address *address = &replica->endpoint.address;
         replica->endpoint = move->redis.endpoint;
-        if (!answer_line_address(line, address)) continue;
-        /* Redis means its own machine, which may not be ours. */
-        if (address_is_loopback(address) && !address_is_loopback(source))
-            memcpy(address->host, source->host, HOST_SIZE);
+        if (!replica_address(line, &replica->endpoint.address)) continue;
         replica_count++;
         remote_refresh(replica);
         return replica;
@@ -124,13 +129,24 @@ static void check_master(void) {
         fail(obstacle.next, "%s %s", remote_name(&move->redis), obstacle.cause);
 }
 
+/* Whether Redis has a replica at that address now. */
+static bool is_listed(const struct address *address) {
+    struct bytes info = move->redis.info;
+    struct address listed;
+    for (struct bytes line; text_next_numbered(&info, "slave", &line);)
+        if (replica_address(line, &listed) && address_equal(address, &listed)) return true;
+    return false;
+}
+
 /* Sentinels that were stopped after a failover may have left two masters. The old one no longer
  * lists the new one, but did when `hamok follow` ran. */
 static void check_no_new_master(void) {
     const char *record = move_record_path(move);
-    struct bytes earlier = record == NULL ? BYTES("") : file_read(record);
-    while (next_replica(&earlier) != NULL)
-        continue;
+    struct bytes earlier = record == NULL ? (struct bytes){0} : file_read(record);
+    if (earlier.data == NULL) unchecked = " hamok follow left no list of them here";
+    for (const struct remote *other; (other = next_replica(&earlier)) != NULL;)
+        if (other->info.size == 0 && !is_listed(&other->endpoint.address))
+            unchecked = formatted("%s %s", unchecked, remote_name(other));
     for (const struct remote *other = replicas; other < replicas + replica_count; other++)
         if (copy_relative(move->redis.info, other->info) == RELATIVE_MASTER)
             fail(formatted("after a failover, run: hamok follow redis%s://%s. If it has no writes "
@@ -325,6 +341,10 @@ static int run(const struct invocation *invocation) {
         progress("Warning: this run has not stopped the writes on %s. If it has accepted any since "
                  "the promotion, the cluster lacks them. To start over, run: hamok follow URL",
                  name);
+    if (unchecked[0] != '\0')
+        progress("Warning: former replicas of %s could not be asked:%s. If a failover has made one "
+                 "a master, the cluster lacks its writes. To start over, run: hamok follow URL",
+                 name, unchecked);
     progress("Point your applications at the cluster. Then stop %s and its replicas, because they "
              "still serve reads, which become stale.",
              name);

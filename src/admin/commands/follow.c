@@ -206,8 +206,8 @@ static struct move *open_both(const struct invocation *invocation) {
 
 static void note_sentinels(struct move *move) {
     const char *hosts = remote_sentinels(&move->redis), *record = move_record_path(move);
-    if (hosts == NULL || hosts[0] == '\0') return;
     if (record != NULL) file_replace(record, move->redis.info);
+    if (hosts == NULL || hosts[0] == '\0') return;
     progress("If the Sentinels fail over, repeat this command. Before the cut-over, give your "
              "clients Hamok's Sentinel ports, and stop the old Sentinels on%s.",
              hosts);

@@ -261,6 +261,21 @@ def test_failover_that_left_the_old_master_writable():
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("lacking", ["list", "replica"])
+def test_former_replica_that_cannot_be_asked(lacking):
+    node, first = start_node(), start_redis()
+    second, admin = start_redis("replicaof %s %d" % first.address), Admin.of([node])
+    await_fact(lambda: info(connect(second))["master_link_status"] == "up", "the replica has synced")
+    run(admin, 0, "has all data", "follow", url(first))
+    second.kill()
+    await_fact(lambda: info(connect(first))["connected_slaves"] == "1", "Redis no longer lists the replica")
+    if lacking == "list":
+        run(Admin.of([node]), 0, "could not be asked: hamok follow left no list", "cut-over")
+    else:
+        run(admin, 0, "could not be asked: %s:%d." % second.address, "cut-over")
+
+
+@pytest.mark.long
 @pytest.mark.isolated
 @programs.with_reference("debian", "redis_8", "valkey")
 def test_from_sentinel_to_tls(reference):

@@ -37,6 +37,9 @@
         "If 0, the node votes and serves clients, but leads only if it is the only voter, or "     \
         "until it has replicated entries that no other candidate has. With witnesses, it also "    \
         "takes over from a leader that cannot serve.")                                             \
+    DIRECTIVE(RAFT_REPLACE_LOST,                                                                   \
+        "If yes, a node that starts with an empty data directory at a member's address replaces "  \
+        "that member without a command. The node and a member that it asks must both have it.")    \
     DIRECTIVE(RAFT_READ_MODE,                                                                      \
         "How reads are kept linearizable. lease: the leader answers immediately, which requires "  \
         "clocks that run at the same rate. index: each read waits for a round of heartbeats. "     \

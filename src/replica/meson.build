@@ -14,6 +14,7 @@ replica_sources = files(
   'cluster/changes.c',
   'cluster/eviction_poll.c',
   'cluster/liveness.c',
+  'cluster/rejoin.c',
   'consensus/availability.c',
   'consensus/contention.c',
   'consensus/deferral.c',

@@ -56,3 +56,22 @@ def test_joining(count):
         if count > 1:
             replace_lost_volume(cluster, build.SERVER)
         grow(cluster, build.SERVER, count + 2)
+
+
+@pytest.mark.parametrize("old_leads", [True, False], ids=["old_leader", "new_leader"])
+def test_rejoining_beside_an_old_member(old_leads):
+    """Release 0.23 does not know raft-replace-lost, and rejects the empty node."""
+    cluster = nodes.Cluster(build.SERVER, 3)
+    old, new, lost = cluster.nodes
+    old.command[0] = old_releases.server("d04f3b0")
+    for node in (new, lost):
+        node.command += ["--raft-replace-lost", "yes"]
+    with cluster as members:
+        nodes.await_ok(old, "SET key value")
+        leader = old if old_leads else new
+        transfer = f"RAFT TRANSFER {Connection(leader).info('raft_node_id')}"
+        await_fact(lambda: new.ask(transfer) and b"master" in leader.ask("ROLE"), "the leader is chosen")
+        lost.kill()
+        shutil.rmtree(lost.directory)
+        lost.start()
+        expect_voters(members)

@@ -98,6 +98,7 @@ bool members_share_setting(const char *name, bool is_witness) {
     /* `hamok follow` sets these, and any data node may become the one that connects to Redis. */
     if (strcmp(name, "tls-replication") == 0 || strcmp(name, "tls-cluster") == 0)
         return !is_witness;
+    if (strcmp(name, "raft-replace-lost") == 0) return true; /* also with a witness */
     struct buffer marked = {0};
     buffer_append_format(&marked, "^%s$", name);
     struct bytes text = buffer_bytes(&marked);

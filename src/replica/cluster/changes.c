@@ -92,6 +92,7 @@ void replica_note_members(struct replica *replica) {
     const struct members *members = raft_members(replica->raft);
     replica->membership->members_changed = replica->roles.is_outdated = true;
     forget_what_was_told(replica, members);
+    rejoin_count_ids(replica);
     if (members->count > 1) journal_set_sync(replica->journal, replica->config.sync_shared);
     if (replica->state == REPLICA_RUNNING && raft_is_removed(replica->raft)) note_removal(replica);
     if (replica->leading && !members->joint)
@@ -104,7 +105,7 @@ static const struct member *find_by_uuid(const struct members *members, const ch
     return NULL;
 }
 
-static bool is_at(const struct member *member, const struct member *place) {
+bool member_is_at(const struct member *member, const struct member *place) {
     return member->port == place->port &&
            bytes_equal_ignoring_case(bytes_of_text(member->host), bytes_of_text(place->host));
 }
@@ -114,7 +115,7 @@ static const struct member *find_by_address(const struct members *members,
                                             const struct member *wanted, uint32_t but) {
     for (uint32_t i = 0; i < members->count; i++) {
         const struct member *member = &members->at[i];
-        if (member->id != but && is_at(member, wanted)) return member;
+        if (member->id != but && member_is_at(member, wanted)) return member;
     }
     return NULL;
 }
@@ -153,7 +154,7 @@ static uint32_t shown_by(const struct replica_change *change, const struct membe
     if (change->kind == REPLICA_REMOVE) return member == NULL ? change->id : 0;
     if (member == NULL) return 0;
     bool is_made = change->kind == REPLICA_PROMOTE ? (member->flags & MEMBER_VOTER) != 0
-                   : change->kind == REPLICA_MOVE  ? is_at(member, &change->member)
+                   : change->kind == REPLICA_MOVE  ? member_is_at(member, &change->member)
                                                    : true;
     return is_made ? member->id : 0;
 }
@@ -302,7 +303,7 @@ static uint32_t awaited_instead_of(const struct replica *replica, const struct m
     for (uint32_t i = 0; i < CHANGES_MAX; i++) {
         const struct awaited_member *awaited = &replica->membership->awaited[i];
         if (!is_awaited_still(replica, awaited)) continue;
-        bool is_meant = is_at(&awaited->member, wanted) ||
+        bool is_meant = member_is_at(&awaited->member, wanted) ||
                         memcmp(awaited->member.uuid, wanted->uuid, MEMBER_UUID_SIZE) == 0;
         if (is_meant) return awaited->member.replaces;
     }
@@ -330,7 +331,7 @@ static bool await_member(struct replica *replica, const struct replica_change *c
     struct awaited_member *free = NULL;
     for (uint32_t i = 0; i < CHANGES_MAX; i++) {
         struct awaited_member *awaited = &replica->membership->awaited[i];
-        bool is_the_one = is_at(&awaited->member, &change->member);
+        bool is_the_one = member_is_at(&awaited->member, &change->member);
         if (is_the_one || !is_awaited_still(replica, awaited)) free = awaited;
         if (is_the_one) break;
     }
@@ -640,6 +641,12 @@ static void settle_here(struct replica *replica, struct open_change *open) {
         snprintf(status->reason, sizeof(status->reason), "this node was removed from its cluster");
         return;
     }
+    if (open->pinned_basis != 0 && open->pinned_basis != basis(replica) &&
+        shown_by(&open->change, members) == 0) {
+        *status = (struct replica_change_status){.state = REPLICA_CHANGE_LATE,
+                                                 .reason = "the members are changing"};
+        return;
+    }
     if (replica->now.now_us - open->since_us < LATE_US) return;
     status->state = REPLICA_CHANGE_LATE;
     if (status->reason[0] != '\0') return;
@@ -713,6 +720,11 @@ uint64_t replica_change_members(struct replica *replica, const struct replica_ch
     return open->ticket;
 }
 
+void replica_pin_change(struct replica *replica, uint64_t ticket) {
+    struct open_change *open = find_change(replica, ticket);
+    if (open != NULL) open->pinned_basis = basis(replica);
+}
+
 struct replica_change_status replica_change_status(struct replica *replica, uint64_t ticket) {
     struct open_change *open = find_change(replica, ticket);
     if (open == NULL) {
@@ -727,7 +739,7 @@ struct replica_change_status replica_change_status(struct replica *replica, uint
 
 void replica_change_forget(struct replica *replica, uint64_t ticket) {
     struct open_change *open = find_change(replica, ticket);
-    bool ends =
-        open != NULL && (open->change.kind == REPLICA_REPLACE || open->change.kind == REPLICA_ADD);
+    bool ends = open != NULL && (open->change.kind == REPLICA_REPLACE ||
+                                 open->change.kind == REPLICA_ADD || open->pinned_basis != 0);
     if (ends) open->ticket = 0;
 }

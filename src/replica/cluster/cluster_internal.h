@@ -11,6 +11,7 @@ struct open_change {
     struct replica_change change;
     struct replica_change_status status;
     uint64_t since_us, asked_us; /* asked: the leader, last; 0: not yet */
+    uint64_t pinned_basis;       /* see replica_pin_change(); 0: none */
 };
 
 /* Leader without a lease: a node's newest question about a change. */
@@ -24,6 +25,12 @@ struct awaited_member {
     uint64_t until_us;
 };
 
+/* rejoin.c: how fast the cluster assigns ids. */
+struct id_rate {
+    uint32_t last_id;  /* of the newest committed configuration; 0: none seen yet */
+    uint64_t empty_us; /* when the leaky bucket will be empty */
+};
+
 /* changes.c */
 struct membership {
     bool members_changed; /* to be told to the driver */
@@ -32,6 +39,7 @@ struct membership {
     struct awaited_member awaited[CHANGES_MAX];
     uint64_t next_ticket;
     struct doubt doubts[RAFT_NODES_MAX + 1]; /* by the node that asks */
+    struct id_rate id_rate;
 };
 
 /* eviction_poll.c */
@@ -58,6 +66,9 @@ void replica_apply_release(struct replica *replica, struct bytes body);
 enum error replica_send_key_usage(struct replica *replica, uint32_t from, struct bytes names);
 enum error replica_receive_key_usage(struct replica *replica, uint32_t from, struct bytes uses);
 
+/* --- rejoin.c --------------------------------------------------------------------------------- */
+void rejoin_count_ids(struct replica *replica); /* after each change of the configuration */
+
 /* --- changes.c -------------------------------------------------------------------------------- */
 /* The core's configuration is another one. */
 void replica_note_members(struct replica *replica);
@@ -65,6 +76,9 @@ void replica_note_members(struct replica *replica);
 void replica_apply_members(struct replica *replica, const struct members *members);
 /* Ends the changes asked for here that this committed configuration shows as made. */
 void replica_settle_changes(struct replica *replica, const struct members *members);
+/* The change applies only to the configuration now in force, and ends as LATE with any other. */
+void replica_pin_change(struct replica *replica, uint64_t ticket);
+bool member_is_at(const struct member *member, const struct member *place); /* by host and port */
 /* Asks about open changes once more. */
 void replica_tend_changes(struct replica *replica);
 uint64_t replica_changes_deadline_us(const struct replica *replica);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "src/replica/cluster/rejoin.h"
 #include "src/server/cluster/own_address.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers.h"
@@ -25,6 +26,9 @@ struct join {
     uint64_t began_us;             /* to look whose place it is at; 0: not begun */
     bool was_rejected;             /* a node with --cluster keeps asking, which is logged once */
     struct founding_address place; /* where it is, as members call it */
+    bool is_confirmed;             /* it has answered there, and no other node has */
+    enum rejoin_obstacle obstacle; /* when the ticket was opened */
+    uint32_t logged_id;            /* the last member that was logged as lost */
     bool is_unadmitted;            /* it may be in a configuration, but has no identity */
     bool is_listed;      /* in the committed configuration, when the node had stopped asking */
     uint64_t settled_us; /* since when that has been unchanged under a leader; 0: it has not */
@@ -138,10 +142,11 @@ static bool is_linked(const struct server *server, uint32_t id) {
     return server->peers != NULL && peers_status(server->peers, id, &status) && status.connected;
 }
 
-static bool answered(const struct address_probe *visit, const char *uuid) {
+static uint32_t count_answers(const struct address_probe *visit, const char *uuid) {
+    uint32_t count = 0;
     for (uint32_t i = 0; i < visit->count; i++)
-        if (memcmp(visit->answers[i].uuid, uuid, IDENTITY_ID_SIZE) == 0) return true;
-    return false;
+        count += memcmp(visit->answers[i].uuid, uuid, IDENTITY_ID_SIZE) == 0;
+    return count;
 }
 
 /* Where the node is by its own word, or, if that is another name for the place of a member that is
@@ -153,14 +158,19 @@ static bool find_place(struct server *server, const struct joining_question *que
     bool is_known = true;
     if (join->began_us == 0) join->began_us = now_us;
     join->place = place_of(question->self.host, question->self.port);
+    join->is_confirmed = false;
     for (uint32_t i = 0; i < members->count; i++) {
         const struct member *member = &members->at[i];
-        if (member->id == server->identity.id || is_linked(server, member->id)) continue;
+        /* The link to a lost machine stays up for some seconds. */
+        bool is_present = !question->replaces_lost && is_linked(server, member->id);
+        if (member->id == server->identity.id || is_present) continue;
         struct founding_address place = place_of(member->host, member->port);
         const struct address_probe *visit = admission_look(server, &place);
         bool is_news = visit != NULL && visit->began_us >= join->began_us;
-        if (is_news && answered(visit, question->self.uuid)) {
+        uint32_t answers = is_news ? count_answers(visit, question->self.uuid) : 0;
+        if (answers > 0) {
             join->place = place;
+            join->is_confirmed = answers == visit->count;
             return true;
         }
         is_known = is_known && is_news && !visit->is_unclear;
@@ -168,14 +178,34 @@ static bool find_place(struct server *server, const struct joining_question *que
     return is_known || now_us - join->began_us >= look_us;
 }
 
-static void begin_join(struct server *server, struct join *join) {
-    struct replica_change change = {.kind = REPLICA_ADD, .member = {.port = join->place.port}};
-    memcpy(change.member.uuid, join->uuid, sizeof(change.member.uuid));
-    memcpy(change.member.host, join->place.host, sizeof(change.member.host));
-    join->ticket = replica_change_members(server->replica, &change, server_moment(server));
-    if (join->was_rejected) return;
-    log_line(&server->log, LOG_LEVEL_NOTICE, "Members: a node at %s:%u requests to join",
-             join->place.host, join->place.port);
+static void log_step(struct server *server, struct join *join, const struct rejoin_step *step) {
+    if (step->action == REJOIN_JOIN && !join->was_rejected && join->logged_id == 0)
+        log_line(&server->log, LOG_LEVEL_NOTICE, "Members: a node at %s:%u requests to join",
+                 join->place.host, join->place.port);
+    if (step->lost == 0 || step->lost == join->logged_id) return;
+    join->logged_id = step->lost;
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "Members: node %u (%s:%u) has lost its data directory: %s (raft-replace-lost)",
+             step->lost, join->place.host, join->place.port,
+             step->action == REJOIN_REMOVE ? "removing that learner"
+                                           : "replacing it with the empty node there");
+}
+
+static void begin_join(struct server *server, const struct joining_question *question,
+                       struct join *join) {
+    struct rejoin_request request = {
+        .node = {.port = join->place.port},
+        .is_witness = question->is_witness,
+        .is_on_for_node = question->replaces_lost,
+        .is_on_for_member = CONFIG_IS_ON(&server->config, RAFT_REPLACE_LOST),
+        .is_confirmed = join->is_confirmed,
+    };
+    memcpy(request.node.uuid, join->uuid, sizeof(request.node.uuid));
+    memcpy(request.node.host, join->place.host, sizeof(request.node.host));
+    struct rejoin_step step = rejoin_advance(server->replica, &request, server_moment(server));
+    join->ticket = step.ticket;
+    join->obstacle = step.obstacle;
+    log_step(server, join, &step);
 }
 
 /* The leader's reason has no room for the command with a long host name in it. */
@@ -203,6 +233,14 @@ static void reject(const struct server *server, const struct join *join, const c
         holder->host, holder->port, holder->id, holder->host, holder->port, holder->id);
 }
 
+/* This comes last, so that long host names do not truncate the command before it. */
+static void append_obstacle(const struct join *join, struct joining_answer *answer) {
+    if (join->obstacle == REJOIN_OBSTACLE_NONE) return;
+    size_t size = strlen(answer->text);
+    (void)snprintf(answer->text + size, sizeof(answer->text) - size,
+                   " (raft-replace-lost does not apply: %s)", rejoin_obstacle_text(join->obstacle));
+}
+
 static void look_at_ticket(struct server *server, struct join *join,
                            struct joining_answer *answer) {
     struct replica_change_status status = replica_change_status(server->replica, join->ticket);
@@ -213,6 +251,7 @@ static void look_at_ticket(struct server *server, struct join *join,
     join->ticket = join->began_us = 0;
     if (status.state != REPLICA_CHANGE_REFUSED) return;
     reject(server, join, status.reason, answer);
+    append_obstacle(join, answer);
     if (join->was_rejected) return;
     join->was_rejected = true;
     log_line(&server->log, LOG_LEVEL_WARNING, "Members: rejected a join request: %s",
@@ -296,9 +335,9 @@ void admission_answer(struct server *server, const struct joining_question *ques
         answer_with(answer, JOINING_WAITS, "it is probing the addresses of unreachable members");
         return;
     }
-    if (join->ticket == 0) begin_join(server, join);
+    if (join->ticket == 0) begin_join(server, question, join);
     if (join->ticket == 0) {
-        answer_with(answer, JOINING_WAITS, "too many membership changes are pending");
+        answer_with(answer, JOINING_WAITS, "other membership changes are pending");
         return;
     }
     look_at_ticket(server, join, answer);

@@ -6,7 +6,8 @@
  *
  * A node says of itself where it is by a number mostly, while members have names. If one is down it
  * may be this very machine with an empty disk: who answers at its address is found out first, and
- * the node goes by the member's name then.
+ * the node goes by the member's name then. With raft-replace-lost, it also replaces that member
+ * (src/replica/cluster/rejoin.h).
  *
  * A node may stop before it is admitted. Its request is then withdrawn. If the leader has already
  * logged it, the member removes the learner, which is safe because the node has no identity yet: it

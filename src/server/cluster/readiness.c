@@ -5,6 +5,7 @@
 #include "src/server/cluster/readiness.h"
 
 #include "base/memory.h"
+#include "src/replica/cluster/rejoin.h"
 #include "src/replica/search/search.h"
 #include "src/replica/state/availability.h"
 
@@ -94,11 +95,10 @@ static bool is_serving(const struct server *server) {
 static bool is_voter(const struct server *server) {
     if (replica_state(server->replica) != REPLICA_RUNNING || replica_is_removed(server->replica))
         return false;
-    const struct member *self = members_find(replica_members(server->replica), server->identity.id);
     struct replica_repair repair;
     replica_get_repair(server->replica, &repair);
-    return self != NULL && (self->flags & (MEMBER_VOTER | MEMBER_NEXT_VOTER)) != 0 &&
-           !repair.is_damaged && !repair.vote_is_lost;
+    return rejoin_is_established_voter(server->replica) && !repair.is_damaged &&
+           !repair.vote_is_lost;
 }
 
 static bool has_fresh_read_index(const struct server *server) {

@@ -40,6 +40,12 @@ static bool take_text(struct bytes *rest, char *into, size_t capacity) {
     return size == 0 || memchr(into, '\0', size) == NULL;
 }
 
+static bool take_flag(struct bytes *rest, char flag) {
+    if (rest->size == 0 || rest->data[0] != flag) return false;
+    *rest = bytes_slice(*rest, 1, SIZE_MAX);
+    return true;
+}
+
 static void put_port(struct buffer *out, uint16_t port) {
     char bytes[2];
     store_u16(bytes, port);
@@ -57,6 +63,7 @@ void joining_question_encode(const struct joining_question *question, struct buf
     put_port(out, question->via_port);
     put_text(out, question->via_host);
     if (question->is_witness) buffer_append_byte(out, 'W');
+    if (question->replaces_lost) buffer_append_byte(out, 'R');
 }
 
 enum error joining_question_decode(struct bytes bytes, struct joining_question *question) {
@@ -70,8 +77,9 @@ enum error joining_question_decode(struct bytes bytes, struct joining_question *
     question->via_port = load_u16(rest.data);
     rest = bytes_slice(rest, 2, SIZE_MAX);
     if (!take_text(&rest, question->via_host, IDENTITY_HOST_SIZE)) return ERROR_MALFORMED;
-    question->is_witness = bytes_equal(rest, BYTES("W"));
-    if (rest.size > 0 && !question->is_witness) return ERROR_MALFORMED;
+    question->is_witness = take_flag(&rest, 'W');
+    question->replaces_lost = take_flag(&rest, 'R');
+    if (rest.size > 0) return ERROR_MALFORMED;
     bool sound = is_sound(question->self.host, question->self.port) &&
                  is_sound(question->via_host, question->via_port);
     return sound ? ERROR_NONE : ERROR_MALFORMED;

@@ -16,7 +16,7 @@
 #include "src/server/peer/peers_internal.h"
 #include "storages/core/command/levels.h"
 
-enum { PROTOCOL_OF_PLANS = 8 };
+enum { PROTOCOL_OF_PLANS = 8, PROTOCOL_OF_REJOINS = 24 };
 
 static const double founding_seconds = 0.1;
 static const double question_seconds = 5; /* an accepted FOUNDING link ends after such a silence */
@@ -64,6 +64,8 @@ static void ask_to_join(struct link *link) {
     struct joining_question question = {.self = {.port = peers->config.own.port},
                                         .via_port = via->port,
                                         .is_witness = is_witness(peers)};
+    question.replaces_lost = CONFIG_IS_ON(peers->config.directives, RAFT_REPLACE_LOST) &&
+                             link->protocol >= PROTOCOL_OF_REJOINS;
     memcpy(question.self.host, peers->config.own.host, sizeof(question.self.host));
     memcpy(question.self.uuid, own(peers)->node, sizeof(question.self.uuid));
     memcpy(question.via_host, via->host, sizeof(question.via_host));

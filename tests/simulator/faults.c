@@ -17,7 +17,7 @@ static void choose_apart(struct world *world, enum fault fault, uint32_t percent
 void faults_choose(struct world *world) {
     /* Few kinds often, or many kinds now and then. */
     uint32_t density = world_chance(world, 30) ? 0 : (uint32_t)world_between(world, 100, 600);
-    world->is_calm = world->node_count > 1 && world_chance(world, 60);
+    world->is_calm = world->node_count > 1 && world->wipes == NULL && world_chance(world, 60);
     if (world->is_calm) density = (uint32_t)world_between(world, 200, 800);
     for (uint32_t i = 0; i < FAULT_members; i++) {
         bool is_rough = i == FAULT_replays || i == FAULT_misdirections || i == FAULT_blackouts ||
@@ -25,7 +25,7 @@ void faults_choose(struct world *world) {
         world->fault_on[i] = world_chance(world, density) && !(world->is_calm && is_rough);
     }
     world->fault_on[FAULT_pauses] |= world->options->has_slow_nodes;
-    choose_apart(world, FAULT_members, 40);
+    choose_apart(world, FAULT_members, world->wipes != NULL ? 100 : 40);
     choose_apart(world, FAULT_sieges, world->options->has_sieges ? 100 : 20);
     choose_apart(world, FAULT_hung_disks, 20);
     choose_apart(world, FAULT_role_changes, world->witnesses.is_used ? 50 : 0);
@@ -307,6 +307,7 @@ void faults_siege(struct world *world, const struct event *event) {
 }
 
 void faults_when_voters_change(struct world *world, const struct node *leader) {
+    if (world->wipes != NULL) wipes_when_voters_change(world, newcomers(leader));
     bool may_be = world->fault_on[FAULT_sieges] && !world->healed && newcomers(leader) != 0;
     if (may_be && world_chance(world, 700)) {
         world->result->figures.faults[FAULT_sieges]++;
@@ -513,6 +514,7 @@ static bool draw_fault(struct world *world, enum fault *fault) {
     if (count == 0) return false;
     *fault = on[world_below(world, count)];
     if (world->options->has_slow_nodes && world_chance(world, 700)) *fault = FAULT_pauses;
+    if (world->wipes != NULL && world_chance(world, 100)) *fault = FAULT_members;
     return true;
 }
 
@@ -741,6 +743,7 @@ void faults_heal(struct world *world, bool leaves_one) {
     world->healings++;
     world->witnesses.healed_index = world->witnesses.commit_index;
     world->lull_until_us = 0;
+    wipes_heal(world);
     network_calm(world);
     retain_logs(world);
     for (uint32_t id = 1; id <= world->node_count; id++) {

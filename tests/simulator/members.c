@@ -11,7 +11,7 @@
 
 enum { LOOK_MAX_US = 500 * 1000 };
 
-static bool runs(const struct node *node) {
+bool members_node_runs(const struct node *node) {
     return node->exists && node->replica != NULL && replica_state(node->replica) == REPLICA_RUNNING;
 }
 
@@ -20,7 +20,7 @@ static const struct members *newest(const struct world *world, uint64_t *index) 
     const struct members *found = NULL;
     *index = 0;
     for (uint32_t id = 1; id <= world->node_count; id++) {
-        if (!runs(&world->nodes[id])) continue;
+        if (!members_node_runs(&world->nodes[id])) continue;
         const struct raft *raft = replica_raft(world->nodes[id].replica);
         if (!raft_members_are_committed(raft) || raft_members(raft)->count == 0) continue;
         if (found != NULL && raft_members_index(raft) <= *index) continue;
@@ -65,6 +65,10 @@ static uint32_t to_be_removed(struct world *world) {
 
 void members_strike(struct world *world) {
     struct member_plan *plan = &world->member_plan;
+    if (world->wipes != NULL) {
+        wipes_strike(world);
+        return;
+    }
     /* Whoever loses its vote needs all that its log names. */
     bool is_bound = is_to_be_hit(world) || damage_of_votes(world);
     if (plan->is_open || world->healed || is_bound) return;
@@ -93,15 +97,15 @@ void members_strike(struct world *world) {
 static void ask(struct world *world) {
     struct member_plan *plan = &world->member_plan;
     struct node *node = &world->nodes[world_any_data_node(world)];
-    if (!runs(node) || replica_is_removed(node->replica)) return;
+    if (!members_node_runs(node) || replica_is_removed(node->replica)) return;
     plan->asked = node->id;
     plan->asked_boot = node->boots;
     plan->ticket = replica_change_members(node->replica, &plan->change, node_moment(world, node));
 }
 
-static const struct member *find_uuid(const struct members *members, const char *uuid) {
+static const struct member *find_uuid(const struct members *members, uint64_t uuid) {
     for (uint32_t i = 0; i < members->count; i++)
-        if (memcmp(members->at[i].uuid, uuid, MEMBER_UUID_SIZE) == 0) return &members->at[i];
+        if (memcmp(members->at[i].uuid, &uuid, sizeof(uuid)) == 0) return &members->at[i];
     return NULL;
 }
 
@@ -113,17 +117,12 @@ static void take_away(struct world *world, struct node *node) {
     node_kill(world, node, false);
 }
 
-/* False: the node that was asked does not know yet that it is committed. */
-static bool start_new_node(struct world *world, const struct node *asked) {
+const struct member *members_admit(struct world *world, const struct node *asked, uint64_t uuid) {
     const struct raft *raft = replica_raft(asked->replica);
-    const struct replica_change *change = &world->member_plan.change;
-    const struct member *member = find_uuid(raft_members(raft), change->member.uuid);
-    if (member == NULL || !raft_members_are_committed(raft)) return false;
+    const struct member *member = find_uuid(raft_members(raft), uuid);
+    if (member == NULL || !raft_members_are_committed(raft)) return NULL;
     world->result->figures.nodes_added++;
-    world->result->figures.nodes_replaced += change->member.replaces != 0;
     world_trace(world, member->id, "n%u is let in", member->id);
-    uint64_t uuid;
-    memcpy(&uuid, member->uuid, sizeof(uuid));
     uint32_t id = member->id;
     /* Ids are given out again in the end. */
     if (world->nodes[id].exists) take_away(world, &world->nodes[id]);
@@ -132,17 +131,33 @@ static bool start_new_node(struct world *world, const struct node *asked) {
                         .index = raft_members_index(raft),
                         .term = raft_term_at(raft, raft_commit_index(raft)),
                     });
-    roles_choose_for_joiner(world, &world->nodes[id], change->member.replaces);
+    return member;
+}
+
+void members_start(struct world *world, uint32_t id) {
     world_at(world, world->now_us + world_paced_us(world, 2, 10),
              (struct event){.kind = EVENT_START, .to = id});
     if (world->healed) clients_spread(world);
+}
+
+/* False: the node that was asked does not know yet that it is committed. */
+static bool start_new_node(struct world *world, const struct node *asked) {
+    const struct member *wanted = &world->member_plan.change.member;
+    uint64_t uuid;
+    memcpy(&uuid, wanted->uuid, sizeof(uuid));
+    const struct member *member = members_admit(world, asked, uuid);
+    if (member == NULL) return false;
+    world->result->figures.nodes_replaced += wanted->replaces != 0;
+    roles_choose_for_joiner(world, &world->nodes[member->id], wanted->replaces);
+    members_start(world, member->id);
     return true;
 }
 
 static bool is_over(struct world *world) {
     struct member_plan *plan = &world->member_plan;
     const struct node *asked = &world->nodes[plan->asked];
-    bool is_lost = plan->ticket == 0 || !runs(asked) || asked->boots != plan->asked_boot;
+    bool is_lost =
+        plan->ticket == 0 || !members_node_runs(asked) || asked->boots != plan->asked_boot;
     if (is_lost) {
         ask(world);
         return false;
@@ -205,6 +220,7 @@ void members_tend(struct world *world) {
     struct member_plan *plan = &world->member_plan;
     note_loneliness(world);
     end_removed(world);
+    if (world->wipes != NULL) wipes_tend(world);
     if (plan->is_open && is_over(world)) {
         plan->is_open = false;
         if (plan->is_busy) members_strike(world);
@@ -237,7 +253,7 @@ bool members_may_leave(const struct world *world, uint32_t node) {
 bool members_are_settled_for(const struct world *world, const struct node *node) {
     uint64_t index;
     (void)newest(world, &index);
-    if (!members_are_settled(world) || !runs(node)) return false;
+    if (!members_are_settled(world) || !members_node_runs(node)) return false;
     const struct raft *raft = replica_raft(node->replica);
     return raft_members_index(raft) == index && raft_persisted_index(raft) >= index;
 }
@@ -246,6 +262,7 @@ bool members_are_settled(const struct world *world) {
     uint64_t index;
     const struct members *members = newest(world, &index);
     if (members == NULL || world->member_plan.is_open || members->joint) return false;
+    if (wipes_are_open(world)) return false;
     uint32_t existing = 0;
     for (uint32_t id = 1; id <= world->node_count; id++)
         existing |= world->nodes[id].exists ? 1u << id : 0;

@@ -54,6 +54,7 @@ simulator_sources = files(
   'simulate.c',
   'slow_entries.c',
   'streams.c',
+  'wipes.c',
   'witness_checks.c',
   'witness_stages.c',
   'world.c',

@@ -189,6 +189,7 @@ void node_kill(struct world *world, struct node *node, bool power_loss) {
                        : is_supervised ? world_between(world, 100, 2000)
                                        : world_paced_us(world, 20, 9);
     world_at(world, world->now_us + away_us, (struct event){.kind = EVENT_START, .to = node->id});
+    wipes_node_stopped(world, node);
 }
 
 void world_black_out(struct world *world) {

@@ -54,6 +54,7 @@ static void usage(void) {
         "         --forced-skips  a command is skipped that a partitioned node has applied\n"
         "         --search        clients also write indexed hashes and query them\n"
         "         --memory        clients fill the nodes' memory; also with shards\n"
+        "         --wipes         directories are lost, and empty nodes replace their members\n"
         "         --witness       every seed has witnesses, instead of one in eight\n"
         "         --planted NAME  switches a mistake on; NAME is one of:\n");
     for (size_t i = 0; i < planted_bug_count; i++)
@@ -167,6 +168,7 @@ static bool is_counted(const struct options *options, const char *name) {
     static const char *const only_with_search[] = {SEARCH_FIGURES(FIGURE_NAME)};
     static const char *const only_standalone[] = {STANDALONE_FIGURES(FIGURE_NAME)};
     static const char *const only_with_memory[] = {MEMORY_FIGURES(FIGURE_NAME)};
+    static const char *const only_with_wipes[] = {WIPE_FIGURES(FIGURE_NAME)};
 #undef FIGURE_NAME
     static const char *const also_with_memory[] = {"steps",
                                                    "virtual_us",
@@ -192,6 +194,10 @@ static bool is_counted(const struct options *options, const char *name) {
                                                    "shards_drained"};
     for (size_t i = 0; i < COUNT_OF(only_with_memory); i++)
         if (strcmp(name, only_with_memory[i]) == 0) return options->world.has_memory;
+    for (size_t i = 0; i < COUNT_OF(only_with_wipes); i++)
+        if (strcmp(name, only_with_wipes[i]) == 0) return options->world.has_wipes;
+    if (options->world.has_wipes)
+        return strcmp(name, "steps") == 0 || strcmp(name, "acknowledged_writes") == 0;
     bool is_left_out = options->world.has_memory;
     for (size_t i = 0; i < COUNT_OF(also_with_memory); i++)
         is_left_out &= strcmp(name, also_with_memory[i]) != 0;
@@ -240,12 +246,13 @@ static uint64_t report(const struct options *options, const struct totals *total
 #define FIGURE_ROW(name) {#name, figures->name, true},
         FIGURES(FIGURE_ROW) SHARD_FIGURES(FIGURE_ROW) WITNESS_FIGURES(FIGURE_ROW)
             SEARCH_FIGURES(FIGURE_ROW) STANDALONE_FIGURES(FIGURE_ROW) MEMORY_FIGURES(FIGURE_ROW)
+                WIPE_FIGURES(FIGURE_ROW)
 #undef FIGURE_ROW
 #define FAULT_ROW(name) {"faults: " #name, figures->faults[FAULT_##name], true},
-                FAULTS(FAULT_ROW)
+                    FAULTS(FAULT_ROW)
 #undef FAULT_ROW
 #define AILMENT_ROW(name) {"ails: " #name, figures->ailments[AILMENT_##name], true},
-                    AILMENTS(AILMENT_ROW)
+                        AILMENTS(AILMENT_ROW)
 #undef AILMENT_ROW
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
@@ -304,6 +311,7 @@ static void complain(const struct options *options, uint64_t seed,
     if (options->world.has_shards)
         printf(options->world.has_standalone ? " --standalone" : " --shards");
     if (options->world.has_search) printf(" --search");
+    if (options->world.has_wipes) printf(" --wipes");
     if (options->world.has_memory) printf(" --memory");
     if (options->world.has_sieges) printf(" --sieges");
     if (options->world.has_slow_nodes) printf(" --slow-nodes");
@@ -615,6 +623,8 @@ static struct options options_of(int count, char **arguments) {
             options.world.has_memory = true;
         } else if (strcmp(name, "--sieges") == 0) {
             options.world.has_sieges = true;
+        } else if (strcmp(name, "--wipes") == 0) {
+            options.world.has_wipes = true;
         } else if (strcmp(name, "--slow-nodes") == 0) {
             options.world.has_slow_nodes = true;
         } else if (strcmp(name, "--forced-skips") == 0) {
@@ -635,6 +645,9 @@ static struct options options_of(int count, char **arguments) {
     if (options.world.has_search && options.world.has_shards) usage();
     if (options.world.forces_skips && options.world.has_shards) usage();
     if (options.world.has_memory && (options.world.has_search || options.world.forces_skips))
+        usage();
+    if (options.world.has_wipes &&
+        (options.world.has_shards || options.world.has_memory || options.world.nodes == 1))
         usage();
     if (options.only == NULL) return options;
     choose_seeds_for(&options.world, planted_of(options.only));

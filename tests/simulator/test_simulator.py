@@ -25,6 +25,7 @@ MODES = {
     "standalone": Mode(["--standalone"], "shards/standalone-regressions.txt", 30, 5, 40),
     "witness": Mode(["--witness"], None, 50, 0, 20),
     "search": Mode(["--search"], None, 20, 2, 20),
+    "wipes": Mode(["--wipes"], None, 30, 2, 20),
     "memory": Mode(["--memory"], None, 14, 0, 20),
     "memory_shards": Mode(["--memory", "--standalone"], None, 6, 0, 20),
 }

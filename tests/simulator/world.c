@@ -234,7 +234,8 @@ static void choose_config(struct world *world) {
 static uint32_t choose_node_count(struct world *world) {
     uint64_t chosen = world_below(world, 10);
     if (world->options->nodes != 0) return world->options->nodes;
-    if (roles_seed_has_witnesses(world->options)) return chosen < 3 ? 5 : 3;
+    if (roles_seed_has_witnesses(world->options) || world->options->has_wipes)
+        return chosen < 3 ? 5 : 3;
     if (chosen == 0) return 1;
     return chosen == 1 ? 5 : 3;
 }
@@ -404,6 +405,7 @@ void world_set_up(struct world *world, const struct world *first) {
     choose_founders(world);
     choose_config(world);
     if (world->coordinator != NULL) coordinator_configure(world);
+    if (world->options->has_wipes) wipes_create(world);
     faults_choose(world);
     if (world->options->has_memory) {
         node_memory_create(world);
@@ -436,6 +438,7 @@ void world_tear_down(struct world *world) {
     crashing_destroy(world);
     replicating_destroy(world);
     searching_destroy(world);
+    memory_release(world->wipes);
     if (world->memory != NULL) node_memory_destroy(world);
     checks_destroy(world->checks);
     buffer_clear(&world->witnesses.log_bytes);

@@ -11,6 +11,7 @@
  *   damage.c   what befalls the files of a process that is down, or of one that runs
  *   power.c    what a power failure would leave of a node that does not sync each write
  *   members.c  the operator: adds, removes and replaces nodes
+ *   wipes.c    lost data directories, and the nodes that replace them by themselves
  *   clients.c  what clients ask, and the history of what they were told; beside it more
  *              workloads: appending.c, caching.c, counting.c, granting.c, jobs.c, presence.c,
  *              publishing.c, replicating.c, searching.c, streams.c
@@ -266,6 +267,12 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(evictions_for_member)                                                                        \
     X(evictions_for_absent)                                                                        \
     X(keys_evicted) X(writes_refused) X(values_delivered) X(flushes_when_full)
+/* The same for runs with --wipes. */
+#define WIPE_FIGURES(X)                                                                            \
+    X(wipes)                                                                                       \
+    X(wipes_of_learners)                                                                           \
+    X(wipes_while_joint)                                                                           \
+    X(wipes_of_majorities) X(directories_returned) X(lost_learners_removed) X(rejoins)
 struct figures {
 #define FIGURE(name) uint64_t name;
     FIGURES(FIGURE)
@@ -274,6 +281,7 @@ struct figures {
     SEARCH_FIGURES(FIGURE)
     STANDALONE_FIGURES(FIGURE)
     MEMORY_FIGURES(FIGURE)
+    WIPE_FIGURES(FIGURE)
 #undef FIGURE
     uint64_t faults[FAULT_COUNT];
     uint64_t ailments[AILMENT_COUNT];
@@ -294,6 +302,7 @@ struct world_options {
     enum witness_choice witnesses;
     bool has_memory;     /* memory/memory.h */
     bool has_search;     /* searching.c */
+    bool has_wipes;      /* wipes.c */
     bool has_sieges;     /* in every seed that is not calm */
     bool has_slow_nodes; /* most faults are pauses, and every ailment is a slow disk */
     bool forces_skips;   /* a command is skipped that a partitioned node has applied */
@@ -578,6 +587,7 @@ struct world {
     struct presence *presence;
     struct replicating *replicating; /* NULL: not in this seed */
     struct searching *searching;     /* NULL without --search */
+    struct wipes *wipes;             /* NULL without --wipes */
     struct node_memory *memory;      /* NULL without --memory */
     struct filling *filling;         /* likewise */
     struct witnesses witnesses;
@@ -628,6 +638,10 @@ struct reply_value *world_look(const struct world *world, const char *words, str
 /* members.c */
 void members_strike(struct world *world);
 void members_tend(struct world *world);
+bool members_node_runs(const struct node *node);
+/* Creates the node with this uuid if `asked` has it in a committed configuration; else NULL. */
+const struct member *members_admit(struct world *world, const struct node *asked, uint64_t uuid);
+void members_start(struct world *world, uint32_t id); /* that node, once it has its role */
 /* Nothing is under way, the nodes that exist are the members, and all of them vote. */
 bool members_are_settled(const struct world *world);
 /* The same, and this node knows for good: a node that has lost its vote asks those that it knows
@@ -637,6 +651,16 @@ bool members_are_settled_for(const struct world *world, const struct node *node)
 bool members_may_leave(const struct world *world, uint32_t node);
 /* In a line: the members, and which nodes there are. */
 void members_describe(const struct world *world, struct buffer *out);
+
+/* wipes.c */
+void wipes_create(struct world *world);
+void wipes_strike(struct world *world);
+void wipes_tend(struct world *world);
+void wipes_when_voters_change(struct world *world, uint32_t newcomers);
+/* These do nothing without --wipes. */
+void wipes_node_stopped(struct world *world, const struct node *node);
+void wipes_heal(struct world *world);
+bool wipes_are_open(const struct world *world); /* a machine is lost, or about to be */
 
 /* node.c */
 bool world_defers(const struct world *world); /* Nodes run out of memory in this seed. */

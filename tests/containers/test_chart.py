@@ -303,6 +303,18 @@ def test_variables_of_the_program():
         expect((done.returncode, re.findall(r"name: HAMOK_(\w+)", done.stdout)), (0, wanted.split()), done.stderr)
 
 
+def test_replacing_lost_members():
+    """Both StatefulSets get the argument, unless the image may be older or the user has decided."""
+    tags = {"": 2, "0.24.0": 2, "v0.31.2-mine": 2, "0.23.0": 0, "0.9.1": 0, "latest": 0, "1.0.0": 0}
+    cases = [({"image": {**IMAGE["image"], "tag": tag}}, count) for tag, count in tags.items()]
+    cases += [({"image": EVERYTHING["image"]}, 0), ({"config": "hz 20\nraft-replace-lost no"}, 0),
+              ({"config": "# raft-replace-lost no"}, 2)]
+    for values, count in cases:
+        done = helm("template", CHART, values={**WITNESS, **values})
+        expect((done.returncode, done.stdout.count('"--raft-replace-lost", "yes"]')), (0, count), (values, done.stderr))
+        check("raft-replace-lost yes" not in done.stdout, "the ConfigMap is valid for old pods")
+
+
 def test_restarts():
     """An upgrade restarts the pods if it changes their template."""
     def release(values):

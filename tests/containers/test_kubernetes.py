@@ -225,22 +225,18 @@ def test_rollback_to_one_shard(site):
 def test_lost_volume(site):
     site.follow(INSTALL, "Install")
     with site.writers() as writers:
-        lose, replace = Section(OPERATE, "Replace a lost volume").sessions()
+        (lose,) = Section(OPERATE, "Replace a lost volume").sessions()
         old = site.pods()[2]
         site.terminal.run_steps(lose)
         site.await_running(old=[old])
-        new = site.pods()[2]
-        await_fact(lambda: "REPLACE 3" in new.container.log(), "the empty pod logs the command that it needs")
-        writers.await_progress("while a volume is lost")
-        check(not new.is_ready, "the empty pod gets no clients")
-        site.terminal.run_steps(replace)
+        await_fact(lambda: "this is node 4 of" in site.pods()[2].container.log(), "the empty pod rejoins")
+        writers.await_progress("after the loss of a volume")
         site.await_ready()
 
         old = site.pods()[0]
         site.run("kubectl delete pvc data-hamok-0 --wait=false; kubectl delete pod hamok-0")
         site.await_running(old=[old])
-        await_fact(lambda: "REPLACE 1" in site.pods()[0].container.log(), "pod 0 starts no second cluster")
-        expect(site.cli("hamok-1", f"RAFT ADD hamok-0.hamok-headless.{DOMAIN}:6379 REPLACE 1"), "5", "its new id")
+        await_fact(lambda: "this is node 5 of" in site.pods()[0].container.log(), "pod 0 starts no second cluster")
         site.await_ready()
 
 

@@ -61,6 +61,17 @@ hamok/standalone-port: {{ include "hamok.standalonePort" . | quote }}
 {{ if and (not .Values.image.digest) (regexMatch `^v?0\.1[0-8]\.[0-9]` .Values.image.tag) }}true{{ end }}
 {{- end -}}
 
+{{/*
+"true" if the pods get the argument --raft-replace-lost, and otherwise empty. An older server would not start with it,
+so the image must be known to be 0.24 or later. It is not in the ConfigMap, which old pods read too. A line in the value
+"config" takes precedence.
+*/}}
+{{- define "hamok.replacesLost" -}}
+{{- $isKnown := or (not .Values.image.tag) (regexMatch `^v?0\.(2[4-9]|[3-9][0-9])\.[0-9]` .Values.image.tag) -}}
+{{- $isSet := regexMatch `(?im)^\s*raft-replace-lost\s` (.Values.config | default "") -}}
+{{ if and $isKnown (not .Values.image.digest) (not $isSet) }}true{{ end }}
+{{- end -}}
+
 {{/* "true" if this shard's pods run without the server, and otherwise empty. */}}
 {{- define "hamok.isInMaintenance" -}}
 {{ if or .Values.maintenance (has (toString .shard) (.Values.maintenanceShards | default list | toStrings)) }}true{{ end }}

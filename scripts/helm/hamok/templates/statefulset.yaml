@@ -106,7 +106,7 @@ spec:
           {{- if include "hamok.isInMaintenance" . }}
           args: {{ include "hamok.idle" . }}
           {{- else }}
-          args: ["/etc/hamok/hamok.conf", "--announce", "$(POD_NAME).{{ include "hamok.domain" . }}:6379"{{ if $isWitness }}, "--raft-role", "witness"{{ end }}]
+          args: ["/etc/hamok/hamok.conf", "--announce", "$(POD_NAME).{{ include "hamok.domain" . }}:6379"{{ if $isWitness }}, "--raft-role", "witness"{{ end }}{{ if include "hamok.replacesLost" . }}, "--raft-replace-lost", "yes"{{ end }}]
           # The probes use HTTP, which does not depend on the password or on TLS. A node without a quorum is live.
           startupProbe:
             httpGet: {path: /livez, port: http}

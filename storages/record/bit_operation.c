@@ -61,15 +61,18 @@ SPECIALIZED void compute_line(enum bit_operation operation, struct operands oper
     char padded[LINE_SIZE];
     struct partial_result partial[LINE_VECTORS];
     const char *line = line_of(operands.first, at, padded);
+#pragma GCC unroll 4
     for (size_t i = 0; i < LINE_VECTORS; i++)
         partial[i] = (struct partial_result){.bits = vector_of(line, i)};
     for (uint32_t other = 0; other < operands.other_count; other++) {
         line = line_of(operands.others[other], at, padded);
+#pragma GCC unroll 4
         for (size_t i = 0; i < LINE_VECTORS; i++)
             add_source(operation, &partial[i], vector_of(line, i));
         /* The remaining sources have ended too, and more zeros would change nothing. */
         if (operands.others[other].size <= at) break;
     }
+#pragma GCC unroll 4
     for (size_t i = 0; i < LINE_VECTORS; i++) {
         bit_vector vector = finish(operation, partial[i]);
         memcpy(result + i * sizeof(vector), &vector, sizeof(vector));

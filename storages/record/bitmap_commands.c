@@ -15,6 +15,7 @@
 #include "storages/core/structures/settings.h"
 #include "storages/record/bit_operation.h"
 #include "storages/record/record.h"
+#include "storages/record/record_kernels.h"
 
 /* The string under the key, empty if absent; false after WRONGTYPE. */
 static bool read_text(struct command_call *call, struct bytes key,
@@ -127,32 +128,15 @@ static bool parse_unit(struct command_call *call, uint32_t at, bool *in_bits) {
     return false;
 }
 
-/* How many bits of the word are set: in halves of growing size, side by side. */
-static uint64_t count_in_word(uint64_t word) {
-    word -= word >> 1 & 0x5555555555555555u;
-    word = (word & 0x3333333333333333u) + (word >> 2 & 0x3333333333333333u);
-    word = (word + (word >> 4)) & 0x0f0f0f0f0f0f0f0fu;
-    return word * 0x0101010101010101u >> 56;
-}
-
-static uint64_t count_in_bytes(struct bytes text) {
-    uint64_t count = 0;
-    size_t at = 0;
-    for (; at + 8 <= text.size; at += 8)
-        count += count_in_word(load_u64(text.data + at));
-    for (; at < text.size; at++)
-        count += count_in_word((uint8_t)text.data[at]);
-    return count;
-}
-
-static uint64_t count_in_range(struct bytes text, struct bit_range range) {
+static uint64_t count_in_range(const struct record_kernels *kernels, struct bytes text,
+                               struct bit_range range) {
     if (range.first > range.last) return 0;
     size_t first = (size_t)range.first >> 3, last = (size_t)range.last >> 3;
-    uint64_t count = count_in_bytes(bytes_slice(text, first, last - first + 1));
+    uint64_t count = kernels->count_bits(bytes_slice(text, first, last - first + 1));
     /* Less those of the first and the last byte that are outside. */
     unsigned before = (uint8_t)text.data[first] & ~(0xffu >> (range.first & 7)) & 0xff;
     unsigned behind = (uint8_t)text.data[last] & (0x7fu >> (range.last & 7));
-    return count - count_in_word(before) - count_in_word(behind);
+    return count - (uint64_t)__builtin_popcount(before << 8 | behind);
 }
 
 /* Valkey's BITCOUNT key start. Anything else in that position is a syntax error, as in Redis. */
@@ -207,16 +191,23 @@ static void run_bitcount(struct command_call *call) {
     }
     struct bit_range range = range_of(text, start, end, in_bits);
     work_add(call->storages, (uint64_t)(range.last + 1 - range.first) / BITS_PER_UNIT);
-    reply_integer(call->reply, (int64_t)count_in_range(text, range));
+    reply_integer(call->reply,
+                  (int64_t)count_in_range(record_kernels_of(call->registry), text, range));
 }
 
 /* The first bit in the range that has this value, -1 if none has. */
 static int64_t find_bit(struct bytes text, struct bit_range range, unsigned bit) {
+    enum { BLOCK = 2048 }; /* bytes that memcmp() skips at once, with the CPU's widest vectors */
     uint64_t skipped = bit == 0 ? UINT64_MAX : 0; /* words without it */
     int64_t at = range.first;
     while (at <= range.last) {
         size_t byte = (size_t)at >> 3;
-        if ((at & 7) == 0 && byte + 8 <= text.size && load_u64(text.data + byte) == skipped) {
+        if (at % (8 * BLOCK) == 0 && range.last - at >= 8 * BLOCK - 1 &&
+            load_u64(text.data + byte) == skipped &&
+            memcmp(text.data + byte, text.data + byte + 8, BLOCK - 8) == 0) {
+            at += 8 * BLOCK;
+        } else if ((at & 7) == 0 && byte + 8 <= text.size &&
+                   load_u64(text.data + byte) == skipped) {
             at += 64;
         } else if ((at & 7) == 0 && (uint8_t)text.data[byte] == (uint8_t)skipped) {
             at += 8;

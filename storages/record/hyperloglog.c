@@ -76,14 +76,12 @@ static void raise_to(uint8_t *reg, unsigned to) {
     if (to > *reg) *reg = (uint8_t)to;
 }
 
-/* Four registers stand in three bytes. */
-static void dense_merge(uint8_t registers[HYPERLOGLOG_REGISTERS], const char *value) {
-    const uint8_t *at = (const uint8_t *)value + HEAD_SIZE;
-    for (uint32_t i = 0; i < HYPERLOGLOG_REGISTERS; i += 4, at += 3) {
-        unsigned four = at[0] | (unsigned)at[1] << 8 | (unsigned)at[2] << 16;
-        for (unsigned j = 0; j < 4; j++)
-            raise_to(&registers[i + j], four >> j * REGISTER_BITS & REGISTER_MAX);
-    }
+void hyperloglog_store_dense(const struct record_kernels *kernels, struct buffer *value,
+                             const uint8_t registers[HYPERLOGLOG_REGISTERS]) {
+    if (hyperloglog_is_sparse(buffer_bytes(value))) buffer_reserve(value, DENSE_SIZE);
+    value->size = DENSE_SIZE;
+    value->data[FORM_AT] = FORM_DENSE;
+    kernels->pack_registers(value->data + HEAD_SIZE, registers, HYPERLOGLOG_REGISTERS);
 }
 
 /* --- sparse runs ----------------------------------------------------------------------------- */
@@ -136,9 +134,10 @@ static bool sparse_merge(uint8_t registers[HYPERLOGLOG_REGISTERS], struct bytes 
     return index == HYPERLOGLOG_REGISTERS;
 }
 
-bool hyperloglog_merge(uint8_t registers[HYPERLOGLOG_REGISTERS], struct bytes value) {
+bool hyperloglog_merge(const struct record_kernels *kernels,
+                       uint8_t registers[HYPERLOGLOG_REGISTERS], struct bytes value) {
     if (hyperloglog_is_sparse(value)) return sparse_merge(registers, value);
-    dense_merge(registers, value.data);
+    kernels->merge_registers(registers, value.data + HEAD_SIZE, HYPERLOGLOG_REGISTERS);
     return true;
 }
 
@@ -146,12 +145,7 @@ bool hyperloglog_make_dense(struct buffer *value) {
     if (!hyperloglog_is_sparse(buffer_bytes(value))) return true;
     uint8_t registers[HYPERLOGLOG_REGISTERS] = {0};
     if (!sparse_merge(registers, buffer_bytes(value))) return false;
-    buffer_reserve(value, DENSE_SIZE);
-    memset(value->data + HEAD_SIZE, 0, DENSE_SIZE - HEAD_SIZE);
-    value->size = DENSE_SIZE;
-    value->data[FORM_AT] = FORM_DENSE;
-    for (uint32_t i = 0; i < HYPERLOGLOG_REGISTERS; i++)
-        if (registers[i] > 0) dense_raise(value->data, i, registers[i]);
+    hyperloglog_store_dense(&record_kernels_baseline, value, registers);
     return true;
 }
 
@@ -261,12 +255,36 @@ static double sum_of_full(double share) {
     return sum / 3;
 }
 
+uint32_t hyperloglog_count_equal(const uint8_t registers[HYPERLOGLOG_REGISTERS], uint8_t value) {
+    typedef uint8_t lanes __attribute__((vector_size(16)));
+    enum { BLOCK = 2048 }; /* A lane counts at most 128 registers of it. */
+    const lanes wanted = (lanes){0} + value;
+    uint32_t count = 0;
+    for (const uint8_t *block = registers; block < registers + HYPERLOGLOG_REGISTERS;
+         block += BLOCK) {
+        lanes counts = {0}, first, second;
+#pragma GCC unroll 4
+        for (size_t at = 0; at < BLOCK; at += 2 * sizeof(lanes)) {
+            memcpy(&first, block + at, sizeof(lanes));
+            memcpy(&second, block + at + sizeof(lanes), sizeof(lanes));
+            counts -= (lanes)((first == wanted) + (second == wanted));
+        }
+        for (size_t i = 0; i < sizeof(lanes); i++)
+            count += counts[i];
+    }
+    return count;
+}
+
 uint64_t hyperloglog_estimate(const uint8_t registers[HYPERLOGLOG_REGISTERS]) {
     static const double count = HYPERLOGLOG_REGISTERS;
     static const double alpha = 0.721347520444481703680; /* 1 / (2 ln 2) */
     uint32_t with[REGISTER_MAX + 1] = {0};
-    for (uint32_t i = 0; i < HYPERLOGLOG_REGISTERS; i++)
-        with[registers[i]]++;
+    /* Few values occur, so a vector pass for each is faster than one scalar pass. */
+    for (uint32_t value = 0, left = HYPERLOGLOG_REGISTERS; left > 0 && value <= REGISTER_MAX;
+         value++) {
+        with[value] = hyperloglog_count_equal(registers, (uint8_t)value);
+        left -= with[value];
+    }
     double sum = count * sum_of_full((count - with[HASH_BITS + 1]) / count);
     for (unsigned value = HASH_BITS; value > 0; value--)
         sum = (sum + with[value]) * 0.5;

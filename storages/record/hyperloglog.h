@@ -25,6 +25,7 @@
 #pragma once
 
 #include "base/buffer.h"
+#include "storages/record/record_kernels.h"
 
 enum { HYPERLOGLOG_REGISTERS = 16384 };
 
@@ -50,7 +51,12 @@ bool hyperloglog_make_dense(struct buffer *value) MUST_USE;
 
 /* Raises each register to the value's, which makes it the union's; false if the value is corrupt.
  */
-bool hyperloglog_merge(uint8_t registers[HYPERLOGLOG_REGISTERS], struct bytes value) MUST_USE;
+bool hyperloglog_merge(const struct record_kernels *kernels,
+                       uint8_t registers[HYPERLOGLOG_REGISTERS], struct bytes value) MUST_USE;
+/* Makes the value dense, with exactly these registers. */
+void hyperloglog_store_dense(const struct record_kernels *kernels, struct buffer *value,
+                             const uint8_t registers[HYPERLOGLOG_REGISTERS]);
+uint32_t hyperloglog_count_equal(const uint8_t registers[HYPERLOGLOG_REGISTERS], uint8_t value);
 /* How many elements there were, about. */
 uint64_t hyperloglog_estimate(const uint8_t registers[HYPERLOGLOG_REGISTERS]);
 

@@ -121,11 +121,19 @@ static bool unite(struct command_call *call, uint8_t registers[HYPERLOGLOG_REGIS
         if (!work_try(call, hyperloglog_is_sparse(value) ? value.size * COST_STEP : COST_REGISTERS))
             return false;
         *is_dense |= !hyperloglog_is_sparse(value);
-        if (hyperloglog_merge(registers, value)) continue;
+        if (hyperloglog_merge(record_kernels_of(call->registry), registers, value)) continue;
         reply_error(call->reply, corrupt);
         return false;
     }
     return true;
+}
+
+/* The registers include the value's own. Costs as much work as raising them one by one. */
+static void store_union(struct command_call *call, struct edited *edited,
+                        const uint8_t registers[HYPERLOGLOG_REGISTERS]) {
+    hyperloglog_store_dense(record_kernels_of(call->registry), &edited->value, registers);
+    uint32_t raised = HYPERLOGLOG_REGISTERS - hyperloglog_count_equal(registers, 0);
+    work_add(call->storages, raised * cost_of_raising(edited));
 }
 
 static void run_pfmerge(struct command_call *call) {
@@ -134,8 +142,9 @@ static void run_pfmerge(struct command_call *call) {
     bool is_dense;
     if (!unite(call, registers, &is_dense) || !edit_begin(call, call->args[1], &edited)) return;
     work_add(call->storages, 3 * COST_REGISTERS);
-    bool is_sound = !is_dense || hyperloglog_make_dense(&edited.value);
-    for (uint32_t i = 0; i < HYPERLOGLOG_REGISTERS; i++) {
+    bool is_sound = true;
+    if (is_dense) store_union(call, &edited, registers);
+    for (uint32_t i = 0; i < HYPERLOGLOG_REGISTERS && !is_dense; i++) {
         if (registers[i] == 0) continue;
         work_add(call->storages, cost_of_raising(&edited));
         is_sound &= hyperloglog_raise(&edited.value, i, registers[i], sparse_size_max(call)) !=
@@ -190,7 +199,7 @@ static void run_pfcount(struct command_call *call) {
 
 static void reply_registers(struct command_call *call, struct bytes value) {
     uint8_t registers[HYPERLOGLOG_REGISTERS] = {0};
-    bool is_sound = hyperloglog_merge(registers, value);
+    bool is_sound = hyperloglog_merge(record_kernels_of(call->registry), registers, value);
     CHECK(is_sound); /* dense */
     reply_array(call->reply, HYPERLOGLOG_REGISTERS);
     for (uint32_t i = 0; i < HYPERLOGLOG_REGISTERS; i++)
@@ -264,8 +273,8 @@ static const char *test_values(struct buffer *sparse, struct buffer *dense, stru
             return "the two forms disagree about what is new";
         if ((count & (count - 1)) != 0) continue;
         uint8_t registers[2][HYPERLOGLOG_REGISTERS] = {{0}, {0}};
-        if (!hyperloglog_merge(registers[0], buffer_bytes(sparse)) ||
-            !hyperloglog_merge(registers[1], buffer_bytes(dense)))
+        if (!hyperloglog_merge(&record_kernels_baseline, registers[0], buffer_bytes(sparse)) ||
+            !hyperloglog_merge(&record_kernels_baseline, registers[1], buffer_bytes(dense)))
             return "a value is corrupt";
         if (memcmp(registers[0], registers[1], HYPERLOGLOG_REGISTERS) != 0)
             return "the two forms have other registers";

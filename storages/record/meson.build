@@ -7,6 +7,7 @@ storages_sources += files(
   'increx.c',
   'rdb_record.c',
   'record.c',
+  'record_kernels.c',
   'record_value.c',
   'set_options.c',
   'string_condition.c',

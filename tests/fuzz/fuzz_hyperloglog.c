@@ -12,7 +12,7 @@ enum { REGISTERS = HYPERLOGLOG_REGISTERS, CHANGE_SIZE = 3 };
 
 static bool load(uint8_t registers[REGISTERS], const struct buffer *value) {
     memset(registers, 0, REGISTERS);
-    return hyperloglog_merge(registers, buffer_bytes(value));
+    return hyperloglog_merge(&record_kernels_baseline, registers, buffer_bytes(value));
 }
 
 static void look_at(const struct buffer *value, const uint8_t registers[REGISTERS]) {

@@ -7,6 +7,7 @@
 #include "src/server/config/config_text.h"
 #include "storages/core/acl/command_rights.h"
 #include "storages/core/keyspace/storages.h"
+#include "storages/record/record_kernels.h"
 
 static void check_scope(const struct command_registry *registry, const struct command *command) {
     for (uint32_t i = 0; i < command->part_count; i++)
@@ -16,7 +17,16 @@ static void check_scope(const struct command_registry *registry, const struct co
     CHECK(needs_scope == (command->scope != SCOPE_UNDECLARED));
 }
 
+static const struct record_kernels *choose_record_kernels(void) {
+#ifdef __x86_64__
+    if (__builtin_cpu_supports("avx512vpopcntdq")) return &record_kernels_avx512;
+    if (__builtin_cpu_supports("avx2")) return &record_kernels_avx2;
+#endif
+    return &record_kernels_baseline;
+}
+
 void registry_fill(struct command_registry *registry) {
+    command_set_kernels(registry, choose_record_kernels());
     storages_register(registry);
     command_registry_add(registry, replica_family());
     command_registry_add(registry, &script_family);

@@ -32,10 +32,19 @@ struct command_registry {
     uint32_t names_mask;
     uint16_t ids[COMMAND_IDS];        /* row number + 1, or 0 */
     struct command_registry *renamed; /* the same rows, as clients find them; NULL: as here */
+    const struct record_kernels *kernels;
 };
 
 struct command_registry *command_registry_create(void) {
     return memory_allocate_zeroed(sizeof(struct command_registry));
+}
+
+void command_set_kernels(struct command_registry *registry, const struct record_kernels *kernels) {
+    registry->kernels = kernels;
+}
+
+const struct record_kernels *command_kernels(const struct command_registry *registry) {
+    return registry->kernels;
 }
 
 void command_registry_destroy(struct command_registry *registry) {

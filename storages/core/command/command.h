@@ -15,6 +15,7 @@ struct storages;
 struct command;
 struct command_family;
 struct command_registry;
+struct record_kernels;
 struct command_call;
 struct scan_memory;
 
@@ -324,6 +325,10 @@ struct command_family {
 
 struct command_registry *command_registry_create(void);
 void command_registry_destroy(struct command_registry *registry);
+
+/* The loops for this CPU, which change no result. NULL until they are set. */
+void command_set_kernels(struct command_registry *registry, const struct record_kernels *kernels);
+const struct record_kernels *command_kernels(const struct command_registry *registry);
 /* The family outlives the registry. CHECKs that names and ids are unique; a container's row
  * ("client") has to precede its subcommands' ("client|list"). */
 void command_registry_add(struct command_registry *registry, const struct command_family *family);

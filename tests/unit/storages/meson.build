@@ -8,7 +8,7 @@ executable('tests', [
     'test_json_regex.c', 'test_keys.c', 'test_libraries.c', 'test_map.c', 'test_module_table.c',
     'test_queue.c', 'test_queues.c', 'test_rdb.c', 'test_rdb_foreign.c', 'test_rdb_transcode.c',
     'test_records.c', 'test_score_tree.c', 'test_scripts.c', 'test_server_files.c', 'test_set.c', 'test_sizes.c',
-    'test_renamed_commands.c', 'test_restore_work.c', 'test_scan_memory.c', 'test_sketches.c',
+    'test_record_kernels.c', 'test_renamed_commands.c', 'test_restore_work.c', 'test_scan_memory.c', 'test_sketches.c',
     'test_sort.c', 'test_sorted_set.c', 'test_sorted_sets.c', 'test_state_parts.c', 'test_stream_features.c',
     'test_streams.c', 'test_suggestions.c', 'test_value_digest.c', 'test_view.c', 'test_waiters.c',
   ],

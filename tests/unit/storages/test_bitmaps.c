@@ -180,6 +180,28 @@ Test(bitmaps, operations_on_sources_of_unequal_sizes_match_their_definitions) {
     }
 }
 
+Test(bitmaps, bitpos_skips_whole_blocks_only) {
+    enum { BITS = 3 * 16384 };
+    static const int positions[] = {0, 64, 16383, 16384, 16447, 16448, 32767, 32768, BITS - 1};
+    struct fixture *fixture = fixture_create();
+    char line[64], expected[16];
+    for (size_t i = 0; i < COUNT_OF(positions); i++) {
+        int at = positions[i];
+        (void)snprintf(expected, sizeof(expected), ":%d", at);
+        fixture_run(fixture, "DEL k");
+        (void)snprintf(line, sizeof(line), "SETBIT k %d 0", BITS - 1);
+        fixture_run(fixture, line);
+        (void)snprintf(line, sizeof(line), "SETBIT k %d 1", at);
+        fixture_run(fixture, line);
+        cr_expect_str_eq(fixture_run(fixture, "BITPOS k 1"), expected);
+        fixture_run(fixture, "BITOP NOT k k");
+        cr_expect_str_eq(fixture_run(fixture, "BITPOS k 0"), expected);
+        (void)snprintf(line, sizeof(line), "BITPOS k 0 0 %d BIT", at - 1);
+        if (at > 0) cr_expect_str_eq(fixture_run(fixture, line), ":-1");
+    }
+    fixture_destroy(fixture);
+}
+
 Test(bitmaps, bitfield) {
     static const struct fixture_case cases[] = {
         {"BITFIELD k SET u8 #1 255 GET u4 10 INCRBY i5 10 1", "[:0, :15, :0]"},

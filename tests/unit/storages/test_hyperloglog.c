@@ -111,7 +111,7 @@ enum { REGISTERS = HYPERLOGLOG_REGISTERS };
 
 static void expect_registers(const struct buffer *value, const uint8_t expected[REGISTERS]) {
     uint8_t registers[REGISTERS] = {0};
-    cr_assert(hyperloglog_merge(registers, buffer_bytes(value)));
+    cr_assert(hyperloglog_merge(&record_kernels_baseline, registers, buffer_bytes(value)));
     cr_assert_eq(memcmp(registers, expected, REGISTERS), 0);
 }
 
@@ -175,7 +175,7 @@ Test(hyperloglog, estimates_what_redis_does) {
             cr_assert_neq(hyperloglog_add(&value, bytes_of_text(text), 3000), HYPERLOGLOG_CORRUPT);
         }
         uint8_t registers[REGISTERS] = {0};
-        cr_assert(hyperloglog_merge(registers, buffer_bytes(&value)));
+        cr_assert(hyperloglog_merge(&record_kernels_baseline, registers, buffer_bytes(&value)));
         cr_expect_eq(hyperloglog_estimate(registers), known[i].estimate, "%u elements", added);
     }
     buffer_clear(&value);

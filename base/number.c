@@ -1,6 +1,6 @@
 /* number.c: integers are read and printed here digit by digit; floating point goes through the C
- * library, whose conversions are exact (correctly rounded in both directions), after a fast path
- * for whole numbers. The process never calls setlocale(), so the C library's "C" locale holds. */
+ * library, whose conversions are exact (correctly rounded in both directions), after fast paths
+ * for common numbers. The process never calls setlocale(), so the C library's "C" locale holds. */
 #include "base/number.h"
 
 #include <errno.h>
@@ -123,6 +123,33 @@ bool number_parse_bound(struct bytes text, double *value) {
     return valid;
 }
 
+/* "%.17g" of a positive number that is not whole, from 0.0001 on. It is a mantissa over a power of
+ * two, so 128 bits hold the scaled fraction exactly. Rounding never carries out of the fraction,
+ * because 17 digits distinguish the number from its neighbors. */
+static size_t print_with_fraction(char *at, double value) {
+    static const uint64_t powers_of_ten[] = {1,   1e1,  1e2,  1e3,  1e4,  1e5,  1e6,  1e7,  1e8,
+                                             1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17};
+    uint64_t bits = load_u64((const char *)&value), whole = (uint64_t)value;
+    unsigned shift = 1075 - (unsigned)(bits >> 52);
+    uint64_t mantissa = (bits & ((UINT64_C(1) << 52) - 1)) | UINT64_C(1) << 52;
+    unsigned __int128 one = (unsigned __int128)1 << shift;
+    size_t point = number_print_u64(at, whole), zeros = 0;
+    uint64_t scale = powers_of_ten[whole == 0 ? 17 : 17 - point];
+    unsigned __int128 scaled = (mantissa & (one - 1)) * scale;
+    for (; whole == 0 && scaled >> shift < scale / 10; zeros++)
+        scaled *= 10;
+    uint64_t odd = (uint64_t)(scaled >> shift) & 1; /* A tie rounds to even. */
+    uint64_t digits = (uint64_t)((scaled + one / 2 - 1 + odd) >> shift);
+    /* Adding the scale keeps leading zeros. Its 1 is overwritten. */
+    size_t size = point + zeros + number_print_u64(at + point + zeros, scale + digits);
+    for (; zeros > 0; zeros--)
+        at[point + zeros] = '0';
+    at[point] = '.';
+    while (at[size - 1] == '0')
+        size--;
+    return size;
+}
+
 size_t number_print_double(char at[static NUMBER_DOUBLE_TEXT_MAX], double value) {
     if (isinf(value)) {
         size_t size = value > 0 ? 3 : 4;
@@ -132,6 +159,11 @@ size_t number_print_double(char at[static NUMBER_DOUBLE_TEXT_MAX], double value)
     bool negative_zero = value == 0 && signbit(value);
     if (fabs(value) < whole_double_bound && !negative_zero && (double)(int64_t)value == value) {
         return number_print_i64(at, (int64_t)value);
+    }
+    if (fabs(value) >= 1e-4 && fabs(value) < 0x1p52) {
+        size_t sign = value < 0;
+        at[0] = '-';
+        return sign + print_with_fraction(at + sign, fabs(value));
     }
     int size = snprintf(at, NUMBER_DOUBLE_TEXT_MAX, "%.17g", value);
     CHECK(size > 0 && size < NUMBER_DOUBLE_TEXT_MAX);

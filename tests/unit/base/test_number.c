@@ -195,6 +195,38 @@ Test(number, prints_every_double_as_printf_does_and_reads_it_back) {
     }
 }
 
+static void expect_printf_digits(double value) {
+    char text[NUMBER_DOUBLE_TEXT_MAX], expected[64];
+    struct bytes printed = {text, number_print_double(text, value)};
+    (void)snprintf(expected, sizeof(expected), "%.17g", value);
+    if (!bytes_equal(printed, bytes_of_text(expected)))
+        cr_assert_fail("%.*s instead of %s", (int)printed.size, text, expected);
+}
+
+/* Short mantissas give ties, and powers of ten change the number of digits. */
+Test(number, prints_fractions_as_printf_does) {
+    struct random random;
+    random_init(&random, 3);
+    for (int i = 0; i < 300000; i++) {
+        uint64_t mantissa = (random_next(&random) >> 11 | UINT64_C(1) << 52) &
+                            UINT64_MAX << random_below(&random, 53);
+        double value = ldexp((double)mantissa, 2 - (int)random_below(&random, 72));
+        expect_printf_digits(i % 2 == 0 ? value : -value);
+        expect_printf_digits((double)random_below(&random, 1000000) / 1000);
+    }
+    for (int exponent = -5; exponent <= 17; exponent++) {
+        double above = pow(10, exponent), below = above;
+        for (int step = 0; step < 100; step++) {
+            expect_printf_digits(above);
+            expect_printf_digits(below);
+            above = nextafter(above, INFINITY);
+            below = nextafter(below, 0);
+        }
+    }
+    char text[NUMBER_DOUBLE_TEXT_MAX];
+    cr_expect(bytes_equal(bytes_of(text, number_print_double(text, -0.0)), BYTES("-0")));
+}
+
 Test(number, takes_and_prints_long_doubles_as_incrbyfloat) {
     static const struct {
         const char *text, *printed;

@@ -15,6 +15,47 @@ static struct block_record *record_of(struct id_cursor cursor) {
     return id_cursor_record(cursor);
 }
 
+enum { ID_BYTES = 16 };
+
+/* How many leading bytes the ID shares with the record's; -1 without a record. */
+static int common_bytes(struct stream_id id, const struct block_record *record) {
+    if (record == NULL) return -1;
+    uint64_t ms = id.ms ^ record->first.ms, sequence = id.sequence ^ record->first.sequence;
+    if (ms != 0) return __builtin_clzll(ms) / 8;
+    return sequence != 0 ? 8 + __builtin_clzll(sequence) / 8 : ID_BYTES;
+}
+
+/* The nodes that an absent ID adds to a radix tree of the blocks' first IDs. Such a tree has a node
+ * for each key, for each branch, and for each run of bytes between two of those. */
+static uint64_t radix_nodes_of(const struct id_tree *blocks, struct stream_id id) {
+    if (blocks->size == 0) return 2;
+    int before = common_bytes(id, record_of(id_tree_seek_back(blocks, id)));
+    int after = common_bytes(id, record_of(id_tree_seek(blocks, id)));
+    int branch = before > after ? before : after;
+    /* The IDs from `first` to `last` share `branch` bytes with this one. */
+    struct stream_id rest = {branch < 8 ? UINT64_MAX >> 8 * branch : 0,
+                             branch < 8 ? UINT64_MAX : UINT64_MAX >> 8 * (branch - 8)};
+    struct id_cursor first =
+        id_tree_seek(blocks, (struct stream_id){id.ms & ~rest.ms, id.sequence & ~rest.sequence});
+    struct id_cursor last =
+        id_tree_seek_back(blocks, (struct stream_id){id.ms | rest.ms, id.sequence | rest.sequence});
+    int child = common_bytes(record_of(first)->first, record_of(last));
+    uint64_t nodes = 1 + (ID_BYTES > branch + 1);
+    if (child == branch) return nodes;
+    /* The branch is new, and splits the run between its parent and its other child. */
+    id_cursor_previous(&first);
+    id_cursor_next(&last);
+    before = common_bytes(id, record_of(first));
+    after = common_bytes(id, record_of(last));
+    int parent = before > after ? before : after;
+    return nodes + 1 + (branch > parent + 1) + (child > branch + 1) - (child > parent + 1);
+}
+
+static struct block_record *add_record(struct stream *stream, struct stream_id first) {
+    stream->radix_nodes += radix_nodes_of(&stream->blocks, first);
+    return id_tree_add(&stream->blocks, first);
+}
+
 /* Before its block changes. */
 static void touch(const struct stream *stream, struct block_record *record) {
     block_touch(stream->view, record->block, &record->place);
@@ -24,7 +65,9 @@ static void touch(const struct stream *stream, struct block_record *record) {
 static void remove_block(struct stream *stream, struct block_record *record) {
     block_touch(stream->view, record->block, &record->place);
     block_release_viewed(stream->view, record->block);
-    (void)id_tree_remove(&stream->blocks, record->first);
+    struct stream_id first = record->first;
+    (void)id_tree_remove(&stream->blocks, first);
+    stream->radix_nodes -= radix_nodes_of(&stream->blocks, first);
 }
 
 static uint64_t block_logical_size(const struct stream_block *block) {
@@ -76,7 +119,7 @@ static bool has_room(const struct stream_block *block, const struct stream_limit
 }
 
 void stream_add_block(struct stream *stream, struct stream_id first, struct stream_block *block) {
-    struct block_record *record = id_tree_add(&stream->blocks, first);
+    struct block_record *record = add_record(stream, first);
     record->block = block;
     stream->length += stream_block_living(block);
     stream->blocks_size += block_logical_size(block);
@@ -90,7 +133,7 @@ void stream_add(struct stream *stream, struct stream_id id, const struct bytes *
         bytes += pairs[i].size;
     struct block_record *record = record_of(id_tree_last(&stream->blocks));
     if (record == NULL || !has_room(record->block, limits, bytes)) {
-        record = id_tree_add(&stream->blocks, id);
+        record = add_record(stream, id);
         record->block = stream_block_create(id, pairs, count);
     } else {
         stream->blocks_size -= block_logical_size(record->block);

@@ -18,7 +18,9 @@ struct stream {
     struct id_tree blocks; /* of struct block_record */
     uint64_t length;       /* entries */
     uint64_t entries_added;
-    uint64_t blocks_size;         /* the logical size of all blocks, bytes */
+    uint64_t blocks_size; /* the logical size of all blocks, bytes */
+    uint64_t
+        radix_nodes; /* of a radix tree of the blocks' first IDs, as in Redis; 0 without blocks */
     struct stream_id last;        /* that was ever added, or set by XSETID */
     struct stream_id max_deleted; /* by XDEL; 0-0: none */
     struct stream_groups *groups; /* NULL: none; owned */

@@ -20,59 +20,6 @@ static bool is_redis_8(const struct command_call *call) {
     return storages_replies_as_redis_8(call->storages);
 }
 
-/* --- blocks as Redis's radix tree ----------------------------------------------------------------
- */
-
-enum { ID_BYTES = 16 };
-
-/* How many leading bytes two IDs share, their highest bytes first. */
-static unsigned common_bytes(struct stream_id a, struct stream_id b) {
-    if (a.ms != b.ms) return (unsigned)__builtin_clzll(a.ms ^ b.ms) / 8;
-    if (a.sequence != b.sequence) return 8 + (unsigned)__builtin_clzll(a.sequence ^ b.sequence) / 8;
-    return ID_BYTES;
-}
-
-/* The nodes of a radix tree whose keys are the blocks' first IDs: one for each key, one for each
- * place where keys part, and one for each run of bytes between two of them. */
-struct radix {
-    int open[ID_BYTES + 1], depth; /* how deep the last key's nodes are, the outermost first */
-    uint64_t nodes;
-};
-
-/* Keys to come share only so many bytes with the last one; -1: there are none. */
-static void close_nodes(struct radix *radix, int shared) {
-    while (radix->depth > 0 && radix->open[radix->depth - 1] > shared) {
-        int place = radix->open[--radix->depth];
-        int parent = radix->depth > 0 ? radix->open[radix->depth - 1] : -1;
-        if (parent < shared) parent = shared;
-        radix->nodes += place > parent + 1;
-    }
-}
-
-static void open_node(struct radix *radix, int place) {
-    radix->open[radix->depth++] = place;
-    radix->nodes += 1;
-}
-
-static uint64_t count_radix_nodes(const struct stream *stream) {
-    struct radix radix = {0};
-    struct stream_id previous = stream_id_min;
-    if (stream->blocks.size == 0) return 1;
-    for (struct id_cursor at = id_tree_first(&stream->blocks); id_cursor_record(at) != NULL;
-         id_cursor_next(&at)) {
-        const struct block_record *record = id_cursor_record(at);
-        if (radix.depth > 0) {
-            int shared = (int)common_bytes(previous, record->first);
-            close_nodes(&radix, shared);
-            if (radix.depth == 0 || radix.open[radix.depth - 1] < shared) open_node(&radix, shared);
-        }
-        open_node(&radix, ID_BYTES);
-        previous = record->first;
-    }
-    close_nodes(&radix, -1);
-    return radix.nodes;
-}
-
 /* --- XINFO STREAM -------------------------------------------------------------------------------
  */
 
@@ -95,7 +42,8 @@ static void reply_common(struct command_call *call, const struct stream *stream)
     struct reply *reply = call->reply;
     reply_named(reply, "length", (int64_t)stream->length);
     reply_named(reply, "radix-tree-keys", (int64_t)stream->blocks.size);
-    reply_named(reply, "radix-tree-nodes", (int64_t)count_radix_nodes(stream));
+    reply_named(reply, "radix-tree-nodes",
+                stream->blocks.size == 0 ? 1 : (int64_t)stream->radix_nodes);
     reply_named_id(reply, "last-generated-id", stream->last);
     reply_named_id(reply, "max-deleted-entry-id", stream->max_deleted);
     reply_named(reply, "entries-added", (int64_t)stream->entries_added);

@@ -232,6 +232,53 @@ Test(streams, no_cut_or_changed_stream_does_harm) {
     storages_destroy(storages);
 }
 
+static uint8_t id_byte(struct stream_id id, unsigned at) {
+    return (uint8_t)((at < 8 ? id.ms : id.sequence) >> (56 - at % 8 * 8));
+}
+
+/* The nodes of a radix tree of sorted IDs that share `depth` bytes. */
+static uint64_t count_radix_nodes(const struct stream_id *ids, size_t count, unsigned depth) {
+    unsigned branch = depth;
+    while (branch < 16 && id_byte(ids[0], branch) == id_byte(ids[count - 1], branch))
+        branch++;
+    uint64_t nodes = 1 + (branch > depth);
+    for (size_t first = 0, end = 0; branch < 16 && first < count; first = end) {
+        while (end < count && id_byte(ids[end], branch) == id_byte(ids[first], branch))
+            end++;
+        nodes += count_radix_nodes(ids + first, end - first, branch + 1);
+    }
+    return nodes;
+}
+
+Test(streams, radix_nodes_follow_added_and_removed_blocks) {
+    enum { ENTRIES = 150 };
+    const struct stream_limits limits = {.block_entries = 1};
+    const struct bytes pair[] = {BYTES("f"), BYTES("v")};
+    struct random random;
+    random_init(&random, 1);
+    for (unsigned round = 0; round < 40; round++) {
+        struct stream *stream = stream_create();
+        struct stream_id ids[ENTRIES], id = {0, 0};
+        size_t count = 0;
+        for (unsigned step = 0; step < ENTRIES || count > 0; step++) {
+            if (step < ENTRIES && (count == 0 || random_below(&random, 4) != 0)) {
+                uint64_t *part = random_below(&random, 3) == 0 ? &id.ms : &id.sequence;
+                if (part == &id.ms) id.sequence = 0;
+                *part += UINT64_C(1) << 8 * random_below(&random, 1 + round % 8);
+                stream_add(stream, id, pair, 1, &limits);
+                ids[count++] = id;
+            } else {
+                size_t at = random_below(&random, count--);
+                cr_assert(stream_delete(stream, ids[at]));
+                memmove(ids + at, ids + at + 1, (count - at) * sizeof(*ids));
+            }
+            cr_assert_eq(stream->radix_nodes, count == 0 ? 0 : count_radix_nodes(ids, count, 0),
+                         "round %u, step %u", round, step);
+        }
+        stream_destroy(stream);
+    }
+}
+
 /* --- the tree ------------------------------------------------------------------------------------
  */
 

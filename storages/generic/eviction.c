@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/prefetch.h"
 #include "storages/core/cluster/shard_planted.h"
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/keyspace/allowance.h"
@@ -108,11 +109,6 @@ static const struct item *candidate_at(const struct storages *storages, unsigned
                         is_span ? at : at - database->spans.heap.count);
 }
 
-static const struct item *draw(struct storages *storages, unsigned db) {
-    uint64_t at = random_below(&storages->access.random, positions_of(storages, db));
-    return candidate_at(storages, db, (uint32_t)at);
-}
-
 bool eviction_is_enabled(const struct storages *storages) {
     return storages->settings.maxmemory_policy != EVICT_NOTHING &&
            storages_level(storages) >= LEVEL_OF_EVICTION && !storages_is_read_only(storages);
@@ -136,18 +132,32 @@ uint64_t eviction_count_exempt(const struct storages *storages) {
     return count;
 }
 
+static void add_victim(struct eviction *eviction, const struct storages *storages, unsigned db,
+                       uint32_t at) {
+    const struct table *table = storages->databases[db].table;
+    const struct item *item = candidate_at(storages, db, at);
+    if (!may_go(storages, (uint8_t)db, item)) return;
+    if (eviction_is_volatile(storages->settings.maxmemory_policy))
+        at = table_position(table, item, table_hash(table, item_key_span(item)));
+    eviction->victims[eviction->count++] = (struct victim){.position = at,
+                                                           .hash = name_hash(item),
+                                                           .db = (uint8_t)db,
+                                                           .merit = merit_of(storages, item)};
+}
+
+/* Draws in groups, so that the cache misses of a group overlap. */
 static void add_draws(struct eviction *eviction, struct storages *storages, unsigned db,
                       uint32_t draws) {
-    const struct table *table = storages->databases[db].table;
-    for (uint32_t i = 0; i < draws; i++) {
-        const struct item *item = draw(storages, db);
-        if (!may_go(storages, (uint8_t)db, item)) continue;
-        uint64_t hash = table_hash(table, item_key_span(item));
-        eviction->victims[eviction->count++] =
-            (struct victim){.position = table_position(table, item, hash),
-                            .hash = name_hash(item),
-                            .db = (uint8_t)db,
-                            .merit = merit_of(storages, item)};
+    enum { GROUP = 32 };
+    uint32_t drawn[GROUP], positions = positions_of(storages, db);
+    for (uint32_t count; draws > 0; draws -= count) {
+        count = draws < GROUP ? draws : GROUP;
+        for (uint32_t i = 0; i < count; i++)
+            drawn[i] = (uint32_t)random_below(&storages->access.random, positions);
+        for (uint32_t i = 0; i < count; i++)
+            prefetch_line(candidate_at(storages, db, drawn[i]));
+        for (uint32_t i = 0; i < count; i++)
+            add_victim(eviction, storages, db, drawn[i]);
     }
 }
 

@@ -65,8 +65,9 @@ static void reply_pair(struct command_call *call, enum config_id id, struct byte
 }
 
 /* What is shown, or stays as it is, is what counts. */
-static void refresh(struct server *server) {
-    cluster_settings_refresh(server);
+static void refresh(struct server *server, enum config_id first, enum config_id end) {
+    for (enum config_id id = first; id < end; id++)
+        cluster_settings_refresh_row(server, id);
     process_memory_refresh_maxmemory(server);
     auth_cache_refresh_password(server);
     startup_driver_refresh_source(server);
@@ -102,7 +103,11 @@ static bool names_withheld_secret(struct command_call *call) {
 }
 
 static void run_get(struct command_call *call) {
-    refresh(call_server(call));
+    /* A single name concerns only its own row. */
+    enum config_id named = call->count == 3 ? config_find(call->args[2]) : CONFIG_ROW_COUNT;
+    enum config_id first = named == CONFIG_ROW_COUNT ? 0 : named;
+    enum config_id end = named == CONFIG_ROW_COUNT ? CONFIG_ROW_COUNT : named + 1;
+    refresh(call_server(call), first, end);
     if (names_withheld_secret(call)) {
         reply_error(call->reply, logins_unknown_error(call_server(call)));
         return;
@@ -112,7 +117,7 @@ static void run_get(struct command_call *call) {
         hidden |= CONFIG_NEWER | CONFIG_NEWER_ALIAS;
     uint64_t count = 0;
     size_t mark = reply_deferred_open(call->reply);
-    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+    for (enum config_id id = first; id < end; id++) {
         const char *const names[] = {config_rows[id].name, config_rows[id].alias};
         const uint32_t hiding[] = {hidden & ~(uint32_t)CONFIG_NEWER_ALIAS, hidden};
         if ((config_rows[id].flags & CONFIG_FILE_ONLY) != 0 || is_beyond_witness(call, id) ||
@@ -477,7 +482,7 @@ static bool waits_for_names(const struct command_call *call, const struct config
 static void try_set(struct file_work *tls_files, struct command_call *call) {
     struct server *server = call_server(call);
     struct config wanted;
-    refresh(server);
+    refresh(server, 0, CONFIG_ROW_COUNT);
     config_init(&wanted);
     config_copy(&wanted, &server->config);
     wanted.system_memory = server->config.system_memory;
@@ -583,7 +588,7 @@ static void refresh_users(const struct command_call *call) {
 
 static void prepare_rewrite(struct file_work *work, const struct command_call *call) {
     struct server *server = call_server(call);
-    refresh(server);
+    refresh(server, 0, CONFIG_ROW_COUNT);
     refresh_users(call);
     config_copy(&work->config, &server->config);
     work->config.system_memory = server->config.system_memory;

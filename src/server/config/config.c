@@ -3,6 +3,7 @@
  * can never disagree about it. */
 #include "src/server/config/config.h"
 
+#include <pthread.h>
 #include <stdio.h>
 #include <syslog.h>
 
@@ -526,14 +527,38 @@ enum config_id config_secret_file(const struct config *config, enum config_id id
 /* --- finding ------------------------------------------------------------------------------------
  */
 
-enum config_id config_find(struct bytes name) {
-    enum config_id id = 0;
-    for (; id < CONFIG_ROW_COUNT; id++) {
+/* An open-addressed index of the names and aliases. A slot holds a row's id + 1, or 0. */
+enum { NAME_SLOTS = 4 * CONFIG_ROW_COUNT };
+static uint16_t name_slots[NAME_SLOTS];
+
+static bool row_has_name(const struct config_row *row, struct bytes name) {
+    return bytes_equal_ignoring_case(name, bytes_of_text(row->name)) ||
+           (row->alias != NULL && bytes_equal_ignoring_case(name, bytes_of_text(row->alias)));
+}
+
+/* The slot of this name, or the free one where it belongs. */
+static uint16_t *slot_of_name(struct bytes name) {
+    uint32_t at = 0;
+    for (size_t i = 0; i < name.size; i++)
+        at = 31 * at + (uint8_t)byte_lower(name.data[i]);
+    for (at %= NAME_SLOTS;; at = (at + 1) % NAME_SLOTS)
+        if (name_slots[at] == 0 || row_has_name(&config_rows[name_slots[at] - 1], name))
+            return &name_slots[at];
+}
+
+static void index_names(void) {
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         const struct config_row *row = &config_rows[id];
-        if (bytes_equal_ignoring_case(name, bytes_of_text(row->name))) break;
-        if (row->alias != NULL && bytes_equal_ignoring_case(name, bytes_of_text(row->alias))) break;
+        *slot_of_name(bytes_of_text(row->name)) = (uint16_t)(id + 1);
+        if (row->alias != NULL) *slot_of_name(bytes_of_text(row->alias)) = (uint16_t)(id + 1);
     }
-    return id;
+}
+
+enum config_id config_find(struct bytes name) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, index_names);
+    uint16_t slot = *slot_of_name(name);
+    return slot == 0 ? CONFIG_ROW_COUNT : (enum config_id)(slot - 1);
 }
 
 /* Levenshtein's distance, of names only. */

@@ -14,10 +14,14 @@ static int64_t value_of_cluster(const struct server *server, enum config_id id) 
                             server->config.values[id].number);
 }
 
+void cluster_settings_refresh_row(struct server *server, enum config_id id) {
+    if (is_cluster_setting(server, id))
+        server->config.values[id].number = value_of_cluster(server, id);
+}
+
 void cluster_settings_refresh(struct server *server) {
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
-        if (is_cluster_setting(server, id))
-            server->config.values[id].number = value_of_cluster(server, id);
+        cluster_settings_refresh_row(server, id);
 }
 
 /* A member that does not know it would go on with another state (docs/internals/versioning.md). */

@@ -6,6 +6,7 @@
 
 /* Brings the cluster's values into the server's config, before it is shown or compared. */
 void cluster_settings_refresh(struct server *server);
+void cluster_settings_refresh_row(struct server *server, enum config_id id);
 
 /* The arguments of a RAFT SET for all such directives in which `wanted` differs from what is in
  * force; the differences are taken out of `wanted`. Lent until the next call; 0: no difference.

@@ -114,6 +114,7 @@ server_sources = files(
   'client/leader_notice.c',
   'client/listener.c',
   'client/release.c',
+  'client/totals.c',
   'cluster/address_probe.c',
   'cluster/admission.c',
   'cluster/cluster.c',

@@ -516,7 +516,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     membership_cron(server);
     shard_port_cron(server);
     server_reserve_shard_descriptors(server);
-    rate_sample(&server->command_rate, clients_commands_processed(server), now_us);
+    rate_sample(&server->command_rate, clients_totals(server).commands, now_us);
     rate_sample(&server->input_rate, server->statistics.input_bytes, now_us);
     rate_sample(&server->output_rate, server->statistics.output_bytes, now_us);
     rate_sample(&server->source_input_rate, server->statistics.source_input_bytes, now_us);

@@ -50,10 +50,11 @@ struct client_list {
     struct client *last;        /* the newest of server->clients */
     struct client *cron_cursor; /* the next client that the cron looks at */
     struct client *readable;    /* found so by this turn's poll, and not yet read from */
-    uint64_t commands_gone;     /* processed for clients that have left */
     struct buffer spare_output; /* lent to clients with large replies, so it stays in the cache */
     uint64_t served_term;       /* for clients_note_leader(); 0 while the node does not serve */
     bool has_peeked;            /* at a TLS stream, whose input no poll will report */
+    struct client_tally tally;
+    uint32_t thread_clients[IO_THREADS_MAX]; /* by client_thread() */
     struct hangups hangups;
     struct holds holds;
     struct ev_timer hold_timer; /* active while any output is held */
@@ -117,26 +118,29 @@ static void unix_address(const struct client *client, char text[CLIENT_ADDRESS_S
     buffer_clear(&out);
 }
 
-void client_peer_address(const struct client *client, char text[CLIENT_ADDRESS_SIZE]) {
-    struct sockaddr_storage address = {0};
-    socklen_t size = sizeof(address);
+/* Asks the kernel only once for each end of a connection. */
+static void print_end(struct client *client, bool is_own, char text[CLIENT_ADDRESS_SIZE]) {
+    char **known = is_own ? &client->own_address : &client->peer_address;
     if (client->door != DOOR_PORT) {
         unix_address(client, text);
-        return;
+    } else if (*known != NULL) {
+        memcpy(text, *known, strlen(*known) + 1);
+    } else {
+        struct sockaddr_storage address = {0};
+        socklen_t size = sizeof(address);
+        (void)(is_own ? getsockname : getpeername)(client->stream.fd, (struct sockaddr *)&address,
+                                                   &size);
+        print_address(&address, text);
+        *known = memcpy(memory_allocate(strlen(text) + 1), text, strlen(text) + 1);
     }
-    getpeername(client->stream.fd, (struct sockaddr *)&address, &size);
-    print_address(&address, text);
+}
+
+void client_peer_address(const struct client *client, char text[CLIENT_ADDRESS_SIZE]) {
+    print_end(client->session->owner, false, text);
 }
 
 void client_own_address(const struct client *client, char text[CLIENT_ADDRESS_SIZE]) {
-    struct sockaddr_storage address = {0};
-    socklen_t size = sizeof(address);
-    if (client->door != DOOR_PORT) {
-        unix_address(client, text);
-        return;
-    }
-    getsockname(client->stream.fd, (struct sockaddr *)&address, &size);
-    print_address(&address, text);
+    print_end(client->session->owner, true, text);
 }
 
 /* --- ending ---------------------------------------------------------------------------------- */
@@ -202,7 +206,8 @@ static void close_now(struct client *client) {
     else
         server->client_list->last = client->previous;
     server->client_count--;
-    server->client_list->commands_gone += client->session->commands_processed;
+    server->client_list->thread_clients[client_thread(client)]--;
+    totals_remove(&server->client_list->tally, client);
     if (client->on_closed != NULL) client->on_closed(client);
     replica_client_close(server->replica, client->session);
     if (client->connection != NULL)
@@ -210,6 +215,8 @@ static void close_now(struct client *client) {
     else if (client->stream.fd >= 0)
         stream_close(&client->stream);
     buffer_clear(&client->certificate_name);
+    memory_release(client->peer_address);
+    memory_release(client->own_address);
     memory_release(client);
 }
 
@@ -311,6 +318,8 @@ void client_note_evicted(struct session *session, size_t bytes) {
     }
     client_close_later(client);
     if (client->connection == NULL) return;
+    server->client_list->thread_clients[client_thread(client)]--;
+    server->client_list->thread_clients[0]++;
     io_connection_close(client->connection);
     io_threads_publish(server->io_threads);
     client->connection = NULL;
@@ -666,6 +675,7 @@ static enum receipt receive(struct client *client) {
     if (count == 0) return RECEIPT_END;
     server->statistics.reads++;
     server->statistics.input_bytes += (uint64_t)count;
+    totals_activate(&server->client_list->tally, client);
     replica_client_buffered(server->replica, client->session, (size_t)count);
     return RECEIPT_BYTES;
 }
@@ -778,6 +788,7 @@ static void buffer_input(struct client *client, struct bytes input, struct input
         char *room = session_input_room(client->session, &size);
         if (size > input.size) size = input.size;
         memcpy(room, input.data, size);
+        totals_activate(&server->client_list->tally, client);
         replica_client_buffered(server->replica, client->session, size);
         group->sessions[group->count++] = client->session;
         input = bytes_slice(input, size, SIZE_MAX);
@@ -988,6 +999,7 @@ void client_accept(struct server *server, struct stream stream, enum client_door
         server->clients = client;
     server->client_list->last = client;
     server->client_count++;
+    totals_activate(&server->client_list->tally, client);
     if (door == DOOR_PORT) client_set_socket_options(server, stream.fd);
     ev_io_init(&client->read_watcher, on_readable, stream.fd, EV_READ);
     ev_io_init(&client->write_watcher, on_writable, stream.fd, EV_WRITE);
@@ -998,6 +1010,7 @@ void client_accept(struct server *server, struct stream stream, enum client_door
         client->connection = io_connection_open(server->io_threads, stream, client);
         client->stream.tls = NULL;
     }
+    server->client_list->thread_clients[client_thread(client)]++;
     client->hangup = (struct hangup_client){.replica = server->replica,
                                             .session = client->session,
                                             .stream = &client->stream,
@@ -1089,15 +1102,19 @@ void clients_cron(struct server *server) {
         server->client_list->cron_cursor = client->next;
         look_at(client, now_us);
         replica_client_recount(client->session);
+        totals_review(&server->client_list->tally, client);
     }
     clients_close_marked(server);
 }
 
-uint64_t clients_commands_processed(const struct server *server) {
-    uint64_t count = server->client_list->commands_gone - server->commands_before;
-    for (const struct client *client = server->clients; client != NULL; client = client->next)
-        count += client->session->commands_processed;
-    return count;
+struct client_totals clients_totals(const struct server *server) {
+    struct client_totals totals = totals_read(&server->client_list->tally);
+    totals.commands -= server->commands_before;
+    return totals;
+}
+
+uint32_t clients_of_thread(const struct server *server, uint32_t thread) {
+    return server->client_list->thread_clients[thread];
 }
 
 /* --- CLIENT LIST ----------------------------------------------------------------------------- */

@@ -7,6 +7,7 @@
 
 #include "src/server/client/hangups.h"
 #include "src/server/client/hold.h"
+#include "src/server/client/totals.h"
 #include "src/server/io_threads/io_threads.h"
 #include "src/server/net/stream.h"
 #include "src/server/state/server_state.h"
@@ -23,6 +24,7 @@ struct client {
     struct stream stream;             /* with an I/O thread: only the descriptor, for queries */
     struct io_connection *connection; /* NULL: the event loop reads and writes the socket */
     struct buffer certificate_name;   /* the common name of its verified certificate, or empty */
+    char *peer_address, *own_address; /* owned; NULL until they have been printed */
     uint64_t opened_us, active_us;
     uint64_t replied_us;          /* when its output was last written */
     uint64_t soft_limit_since_us; /* 0: below the soft output limit */
@@ -30,6 +32,7 @@ struct client {
     uint64_t taken_us;            /* and since when it has been as many; 0: not looked at yet */
     uint64_t release_wait_us;     /* see release_waits() */
     struct hold hold;
+    struct client_share share;
     struct hangup_client hangup;
     enum client_door door;
     enum port_purpose purpose;
@@ -117,8 +120,9 @@ void clients_note_leader(struct server *server);
 /* Time-outs, soft limits, memory: each client about once a second. */
 void clients_cron(struct server *server);
 
-/* Since the last CONFIG RESETSTAT, for all clients. */
-uint64_t clients_commands_processed(const struct server *server);
+/* Commands count since the last CONFIG RESETSTAT. */
+struct client_totals clients_totals(const struct server *server);
+uint32_t clients_of_thread(const struct server *server, uint32_t thread); /* client_thread() */
 
 enum config_client_class client_class(const struct client *client);
 /* "127.0.0.1:1234", "[::1]:1234", "/path:0"; "?:0" if unknown. */

@@ -55,7 +55,7 @@ void server_tell_unfit(struct server *server) {
 }
 
 void server_reset_statistics(struct server *server) {
-    server->commands_before += clients_commands_processed(server);
+    server->commands_before += clients_totals(server).commands;
     *replica_search_statistics(server->replica) = (struct search_statistics){0};
     server->errors_before = replica_statistics(server->replica)->error_replies;
     observer_reset(server->observer);

@@ -1,6 +1,7 @@
 /* info.c: see info.h. Renders the tables of info_fields.h as INFO's text. */
 #include "src/server/monitor/info.h"
 
+#include "base/number.h"
 #include "src/server/monitor/info_fields.h"
 
 static void print_fields(struct info_fields fields, const struct info_facts *facts,
@@ -8,19 +9,24 @@ static void print_fields(struct info_fields fields, const struct info_facts *fac
     for (size_t i = 0; i < fields.count; i++) {
         const struct info_field *field = &fields.at[i];
         if (field->choose != NULL) print_fields(field->choose(facts), facts, out);
-        if (field->name != NULL) buffer_append_format(out, "%s:", field->name);
-        if (field->constant != NULL) buffer_append_format(out, "%s", field->constant);
-        if (field->number != NULL)
-            buffer_append_format(out, "%llu", (unsigned long long)field->number(facts));
+        if (field->name != NULL) {
+            buffer_append_bytes(out, bytes_of_text(field->name));
+            buffer_append_byte(out, ':');
+        }
+        if (field->constant != NULL) buffer_append_bytes(out, bytes_of_text(field->constant));
+        if (field->number != NULL) {
+            char *at = buffer_reserve(out, NUMBER_TEXT_MAX);
+            out->size += number_print_u64(at, field->number(facts));
+        }
         if (field->text != NULL) field->text(facts, out);
-        if (field->name != NULL) buffer_append_format(out, "\r\n");
+        if (field->name != NULL) buffer_append_bytes(out, BYTES("\r\n"));
     }
 }
 
-static void print_section(const struct info_section *section, const struct info_facts *facts,
+static void print_section(const struct info_section *section, struct info_facts *facts,
                           struct buffer *out) {
-    if (out->size > 0) buffer_append_format(out, "\r\n");
-    buffer_append_format(out, "# %s\r\n", section->name);
+    if (section->gather != NULL) section->gather(facts);
+    buffer_append_format(out, "%s# %s\r\n", out->size > 0 ? "\r\n" : "", section->name);
     print_fields(section->fields, facts, out);
 }
 

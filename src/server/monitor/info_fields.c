@@ -210,9 +210,9 @@ DEFINE_NUMBER(connected_clients, facts->server->client_count - psync_replica_cou
 DEFINE_NUMBER(maxclients, facts->server->maxclients)
 DEFINE_NUMBER(max_input, facts->server->max_input_bytes)
 DEFINE_NUMBER(max_output, facts->server->max_output_bytes)
-DEFINE_NUMBER(pubsub_clients, facts->pubsub_clients)
-DEFINE_NUMBER(watching_clients, facts->watching_clients)
-DEFINE_NUMBER(blocked_clients, facts->blocked_clients)
+DEFINE_NUMBER(pubsub_clients, facts->clients.subscribed)
+DEFINE_NUMBER(watching_clients, facts->clients.watching)
+DEFINE_NUMBER(blocked_clients, facts->clients.blocked)
 DEFINE_NUMBER(blocking_keys, waiters_count_keys(replica_storages(facts->server->replica)).all)
 DEFINE_NUMBER(blocking_keys_on_nokey,
               waiters_count_keys(replica_storages(facts->server->replica)).needed)
@@ -350,14 +350,8 @@ static void print_allocator(const struct info_facts *facts, struct buffer *out) 
     buffer_append_format(out, "%s", memory_allocator());
 }
 DEFINE_NUMBER(backlog_bytes, server_backlog_memory(facts->server))
-static uint64_t clients_memory(const struct info_facts *facts) {
-    uint64_t bytes = replica_cursors_memory(facts->server->replica);
-    for (const struct client *client = facts->server->clients; client != NULL;
-         client = client->next)
-        if (!client->is_replica) bytes += replica_client_memory(client->session);
-    return bytes;
-}
-
+DEFINE_NUMBER(clients_memory,
+              facts->clients.memory + replica_cursors_memory(facts->server->replica))
 DEFINE_NUMBER(is_defragmenting, facts->server->defragmenter.is_in_pass)
 
 static const struct info_field memory_fields[] = {
@@ -682,7 +676,7 @@ DEFINE_NUMBER(refused_keys, STATISTIC(refusals[REFUSAL_KEY]))
 DEFINE_NUMBER(refused_certificates, STATISTIC(refusals[REFUSAL_CERTIFICATE]))
 DEFINE_NUMBER(refused_channels, STATISTIC(refusals[REFUSAL_CHANNEL]))
 DEFINE_NUMBER(refused_databases, STATISTIC(refusals[REFUSAL_DATABASE]))
-DEFINE_NUMBER(commands_processed, clients_commands_processed(facts->server))
+DEFINE_NUMBER(commands_processed, facts->clients.commands)
 DEFINE_NUMBER(operations_per_second, rate_of(&facts->server->command_rate))
 DEFINE_NUMBER(error_replies, facts->replica->error_replies - facts->server->errors_before)
 DEFINE_NUMBER(expired_fields, facts->storages->expired_fields)
@@ -1501,7 +1495,13 @@ static const struct info_field cluster_fields[] = {
 };
 
 DEFINE_NUMBER(standalone_connection, appearance_is_standalone(facts->client))
-DEFINE_NUMBER(standalone_clients, facts->standalone_clients)
+static uint64_t standalone_clients(const struct info_facts *facts) {
+    uint64_t count = 0;
+    for (const struct client *client = facts->server->clients; client != NULL;
+         client = client->next)
+        count += client->session->is_standalone;
+    return count;
+}
 DEFINE_NUMBER(cluster_mode, server_is_cluster_mode(facts->server))
 DEFINE_NUMBER(cluster_client_port, appearance_cluster_port(facts->server, facts->client))
 DEFINE_NUMBER(gateway_commands, facts->gateway.commands)
@@ -1586,12 +1586,10 @@ static void print_latencies(const struct info_facts *facts, struct buffer *out) 
 /* As in Redis 8. Number 0 is the main thread. */
 static void print_threads(const struct info_facts *facts, struct buffer *out) {
     const struct server *server = facts->server;
-    uint32_t clients[IO_THREADS_MAX] = {0};
-    for (const struct client *client = server->clients; client != NULL; client = client->next)
-        clients[client_thread(client)]++;
     for (uint32_t i = 0; i <= io_threads_count(server->io_threads); i++)
         buffer_append_format(out, "io_thread_%u:clients=%u,reads=%llu,writes=%llu\r\n", i,
-                             clients[i], (unsigned long long)server->statistics.thread_reads[i],
+                             clients_of_thread(server, i),
+                             (unsigned long long)server->statistics.thread_reads[i],
                              (unsigned long long)server->statistics.thread_writes[i]);
 }
 
@@ -1602,15 +1600,35 @@ static const struct info_field error_fields[] = {LINES(print_error_counts)};
 
 /* --- sections -------------------------------------------------------------------------------- */
 
+static void gather_system(struct info_facts *facts) {
+    uname(&facts->system);
+}
+
+static void gather_clients(struct info_facts *facts) {
+    if (!facts->has_clients) facts->clients = clients_totals(facts->server);
+    facts->has_clients = true;
+}
+
+static void gather_memory(struct info_facts *facts) {
+    gather_clients(facts);
+    memory_usage_read(&facts->memory);
+}
+
+static void gather_cpu(struct info_facts *facts) {
+    getrusage(RUSAGE_SELF, &facts->usage);
+    getrusage(RUSAGE_THREAD, &facts->thread_usage);
+    getrusage(RUSAGE_CHILDREN, &facts->children_usage);
+}
+
 const struct info_section info_sections[] = {
-    {"Server", FIELDS(server_fields), .is_default = true},
-    {"Clients", FIELDS(client_fields), .is_default = true},
-    {"Memory", FIELDS(memory_fields), .is_default = true},
+    {"Server", FIELDS(server_fields), gather_system, .is_default = true},
+    {"Clients", FIELDS(client_fields), gather_clients, .is_default = true},
+    {"Memory", FIELDS(memory_fields), gather_memory, .is_default = true},
     {"Persistence", FIELDS(persistence_fields), .is_default = true},
     {"Threads", FIELDS(thread_fields), .is_default = true, .needs_io_threads = true},
-    {"Stats", FIELDS(stats_fields), .is_default = true},
+    {"Stats", FIELDS(stats_fields), gather_clients, .is_default = true},
     {"Replication", FIELDS(replication_fields), .is_default = true},
-    {"CPU", FIELDS(cpu_fields), .is_default = true},
+    {"CPU", FIELDS(cpu_fields), gather_cpu, .is_default = true},
     {"Modules", FIELDS(module_fields), .is_default = true},
     {"Commandstats", FIELDS(command_fields), .is_default = false},
     {"Errorstats", FIELDS(error_fields), .is_default = true},
@@ -1649,16 +1667,4 @@ void info_gather(struct server *server, struct info_facts *facts) {
     if (facts->shard_state != NULL)
         shard_summary_read(facts->shard_state, server->wall_ms, &facts->shards);
     facts->now_us = clock_us();
-    memory_usage_read(&facts->memory);
-    getrusage(RUSAGE_SELF, &facts->usage);
-    getrusage(RUSAGE_THREAD, &facts->thread_usage);
-    getrusage(RUSAGE_CHILDREN, &facts->children_usage);
-    uname(&facts->system);
-    for (const struct client *client = server->clients; client != NULL; client = client->next) {
-        facts->pubsub_clients += client_class(client) == CONFIG_CLASS_PUBSUB;
-        const struct session *session = client->session;
-        facts->blocked_clients += session_is_blocked(session);
-        facts->watching_clients += session->watches != NULL || session->remote_watches.size > 0;
-        facts->standalone_clients += session->is_standalone;
-    }
 }

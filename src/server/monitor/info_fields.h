@@ -1,6 +1,7 @@
 /* info_fields.h: INFO's sections and fields as tables, one row per field.
  *
- * To read them, call info_gather() once and pass the result to the functions of the rows.
+ * To read them, call info_gather() once, and the `gather` of each wanted section. Then pass the
+ * result to the functions of the rows.
  * info.c renders them as INFO's text; other formats can use the same tables. */
 #pragma once
 
@@ -8,6 +9,7 @@
 #include <sys/utsname.h>
 
 #include "src/replica/gateway/gateway.h"
+#include "src/server/client/totals.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/shards/shard_summary.h"
 #include "src/server/state/server_state.h"
@@ -32,8 +34,8 @@ struct info_facts {
     struct witness_status witness;
     struct gateway_figures gateway;
     uint64_t now_us;
-    uint64_t standalone_clients, pubsub_clients, blocked_clients, watching_clients;
-    bool leads, is_witness;
+    struct client_totals clients;
+    bool leads, is_witness, has_clients;
 };
 
 typedef uint64_t info_number_function(const struct info_facts *facts);
@@ -57,6 +59,7 @@ struct info_field {
 struct info_section {
     const char *name;
     struct info_fields fields;
+    void (*gather)(struct info_facts *facts); /* the costly facts that it needs; or NULL */
     bool is_default;
     bool needs_io_threads; /* left out without them */
 };

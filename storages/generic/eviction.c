@@ -1,8 +1,6 @@
 /* eviction.c: see eviction.h. */
 #include "storages/generic/eviction.h"
 
-#include <stdlib.h>
-
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/prefetch.h"
@@ -161,11 +159,25 @@ static void add_draws(struct eviction *eviction, struct storages *storages, unsi
     }
 }
 
-static int by_merit(const void *first, const void *second) {
-    const struct victim *a = first, *b = second;
-    if (a->merit != b->merit) return a->merit > b->merit ? -1 : 1;
-    if (a->db != b->db) return a->db < b->db ? -1 : 1;
-    return (a->position > b->position) - (a->position < b->position);
+static bool goes_before(const struct victim *a, const struct victim *b) {
+    if (a->merit != b->merit) return a->merit > b->merit;
+    return ((uint64_t)a->db << 32 | a->position) < ((uint64_t)b->db << 32 | b->position);
+}
+
+/* A stable merge sort with inlined comparisons. `spare` holds half of the victims. */
+static void sort_victims(struct victim *victims, uint32_t count, struct victim *spare) {
+    if (count < 2) return;
+    uint32_t half = count / 2;
+    sort_victims(victims, half, spare);
+    sort_victims(victims + half, count - half, spare);
+    if (!goes_before(&victims[half], &victims[half - 1])) return;
+    memcpy(spare, victims, half * sizeof(*spare));
+    for (uint32_t left = 0, right = half, to = 0; left < half; to++) {
+        bool is_right = right < count && goes_before(&victims[right], &spare[left]);
+        victims[to] = *(is_right ? &victims[right] : &spare[left]);
+        right += is_right;
+        left += !is_right;
+    }
 }
 
 static void drop_doubles(struct eviction *eviction) {
@@ -250,7 +262,9 @@ uint64_t eviction_choose(struct eviction *eviction, struct storages *storages, u
     /* The first round tells how large keys are. */
     for (uint32_t wanted = FIRST_ROUND; chosen < bytes && count < count_max;) {
         draw_for(eviction, storages, wanted);
-        qsort(eviction->victims, eviction->count, sizeof(*eviction->victims), by_merit);
+        struct victim *spare = memory_allocate((eviction->count / 2 + 1) * sizeof(*spare));
+        sort_victims(eviction->victims, eviction->count, spare);
+        memory_release(spare);
         drop_doubles(eviction);
         if (eviction->count == 0) break;
         uint32_t taken = take_best(eviction, storages, wanted, bytes, &chosen, names);

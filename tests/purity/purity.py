@@ -72,7 +72,6 @@ PURE_FUNCTIONS_OF = {
     # Their order is total: no two sources compare as equal, nor two keys. sort.h asks for that.
     "base/sort.c": {"qsort"},
     "storages/sorted_set/sorted_set_algebra.c": {"qsort"},
-    "storages/generic/eviction.c": {"qsort"},
     "src/replica/state/broadcasts.c": {"qsort"},
     # Only to find duplicates among numbers: equal ones cannot be told apart.
     "storages/core/keyspace/allowance.c": {"qsort"},

@@ -207,7 +207,7 @@ static void close_now(struct client *client) {
         server->client_list->last = client->previous;
     server->client_count--;
     server->client_list->thread_clients[client_thread(client)]--;
-    totals_remove(&server->client_list->tally, client);
+    totals_remove(&server->client_list->tally, &client->share);
     if (client->on_closed != NULL) client->on_closed(client);
     replica_client_close(server->replica, client->session);
     if (client->connection != NULL)
@@ -675,7 +675,7 @@ static enum receipt receive(struct client *client) {
     if (count == 0) return RECEIPT_END;
     server->statistics.reads++;
     server->statistics.input_bytes += (uint64_t)count;
-    totals_activate(&server->client_list->tally, client);
+    totals_activate(&server->client_list->tally, &client->share);
     replica_client_buffered(server->replica, client->session, (size_t)count);
     return RECEIPT_BYTES;
 }
@@ -788,7 +788,7 @@ static void buffer_input(struct client *client, struct bytes input, struct input
         char *room = session_input_room(client->session, &size);
         if (size > input.size) size = input.size;
         memcpy(room, input.data, size);
-        totals_activate(&server->client_list->tally, client);
+        totals_activate(&server->client_list->tally, &client->share);
         replica_client_buffered(server->replica, client->session, size);
         group->sessions[group->count++] = client->session;
         input = bytes_slice(input, size, SIZE_MAX);
@@ -999,7 +999,8 @@ void client_accept(struct server *server, struct stream stream, enum client_door
         server->clients = client;
     server->client_list->last = client;
     server->client_count++;
-    totals_activate(&server->client_list->tally, client);
+    client->share.session = client->session;
+    totals_activate(&server->client_list->tally, &client->share);
     if (door == DOOR_PORT) client_set_socket_options(server, stream.fd);
     ev_io_init(&client->read_watcher, on_readable, stream.fd, EV_READ);
     ev_io_init(&client->write_watcher, on_writable, stream.fd, EV_WRITE);
@@ -1102,7 +1103,7 @@ void clients_cron(struct server *server) {
         server->client_list->cron_cursor = client->next;
         look_at(client, now_us);
         replica_client_recount(client->session);
-        totals_review(&server->client_list->tally, client);
+        totals_review(&server->client_list->tally, &client->share);
     }
     clients_close_marked(server);
 }

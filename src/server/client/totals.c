@@ -1,10 +1,9 @@
 /* totals.c: see totals.h. */
 #include "src/server/client/totals.h"
 
-#include "src/server/client/client.h"
-
-static uint64_t counted_memory(const struct client *client) {
-    return client->is_replica ? 0 : replica_client_memory(client->session);
+/* Redis replicas and evicted clients are not counted. */
+static uint64_t counted_memory(const struct session *session) {
+    return session->memory.is_counted ? replica_client_memory(session) : 0;
 }
 
 static bool is_watching(const struct session *session) {
@@ -12,45 +11,45 @@ static bool is_watching(const struct session *session) {
 }
 
 /* Whether its figures can change without further input. */
-static bool has_activity(const struct client *client) {
-    const struct session *session = client->session;
+static bool has_activity(const struct session *session) {
     return session->input.size > 0 || session->queue.count > 0 || session->output.size > 0 ||
            session->subscriptions > 0 || session->monitors || session->tracking != 0 ||
-           session_is_blocked(session) || is_watching(session) || client->is_replica;
+           session_is_blocked(session) || is_watching(session);
 }
 
-static void record_share(struct client_tally *tally, struct client *client, uint64_t memory) {
-    struct client_share *share = &client->share;
-    tally->commands += client->session->commands_processed - share->commands;
+/* Leaves the client idle. */
+static void record_share(struct client_tally *tally, struct client_share *share, uint64_t memory) {
+    tally->commands += share->session->commands_processed - share->commands;
     tally->memory += memory - share->memory;
-    share->commands = client->session->commands_processed;
+    share->commands = share->session->commands_processed;
     share->memory = memory;
-    if (share->link.le_prev != NULL) LIST_REMOVE(client, share.link);
+    if (share->link.le_prev != NULL) LIST_REMOVE(share, link);
     share->link.le_prev = NULL;
 }
 
-void totals_activate(struct client_tally *tally, struct client *client) {
-    if (client->share.link.le_prev == NULL) LIST_INSERT_HEAD(&tally->active, client, share.link);
+void totals_activate(struct client_tally *tally, struct client_share *share) {
+    if (share->link.le_prev == NULL) LIST_INSERT_HEAD(&tally->active, share, link);
 }
 
-void totals_review(struct client_tally *tally, struct client *client) {
-    record_share(tally, client, counted_memory(client));
-    if (has_activity(client)) totals_activate(tally, client);
+void totals_review(struct client_tally *tally, struct client_share *share) {
+    record_share(tally, share, counted_memory(share->session));
+    if (has_activity(share->session)) totals_activate(tally, share);
 }
 
-void totals_remove(struct client_tally *tally, struct client *client) {
-    record_share(tally, client, 0);
+void totals_remove(struct client_tally *tally, struct client_share *share) {
+    record_share(tally, share, 0);
 }
 
 struct client_totals totals_read(const struct client_tally *tally) {
     struct client_totals totals = {.commands = tally->commands, .memory = tally->memory};
-    for (const struct client *client = LIST_FIRST(&tally->active); client != NULL;
-         client = LIST_NEXT(client, share.link)) {
-        totals.commands += client->session->commands_processed - client->share.commands;
-        totals.memory += counted_memory(client) - client->share.memory;
-        totals.blocked += session_is_blocked(client->session);
-        totals.subscribed += client_class(client) == CONFIG_CLASS_PUBSUB;
-        totals.watching += is_watching(client->session);
+    for (const struct client_share *share = LIST_FIRST(&tally->active); share != NULL;
+         share = LIST_NEXT(share, link)) {
+        const struct session *session = share->session;
+        totals.commands += session->commands_processed - share->commands;
+        totals.memory += counted_memory(session) - share->memory;
+        totals.blocked += session_is_blocked(session);
+        totals.subscribed += session->subscriptions > 0 && session->memory.is_counted;
+        totals.watching += is_watching(session);
     }
     return totals;
 }

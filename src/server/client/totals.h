@@ -8,7 +8,8 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-struct client;
+#include "src/replica/state/replica.h"
+#include "src/replica/state/session.h"
 
 struct client_totals {
     uint64_t commands; /* also of the clients that have left */
@@ -18,18 +19,19 @@ struct client_totals {
 
 /* A client's part of the sums, as last recorded. */
 struct client_share {
-    LIST_ENTRY(client) link; /* le_prev is NULL while it is idle */
+    const struct session *session;
+    LIST_ENTRY(client_share) link; /* le_prev is NULL while it is idle */
     uint64_t commands, memory;
 };
 
 struct client_tally {
-    LIST_HEAD(, client) active;
+    LIST_HEAD(, client_share) active;
     uint64_t commands, memory; /* of the recorded shares */
 };
 
 /* Before any of its input can be parsed. */
-void totals_activate(struct client_tally *tally, struct client *client);
+void totals_activate(struct client_tally *tally, struct client_share *share);
 /* Records its share, and whether it is idle. Not inside a command. */
-void totals_review(struct client_tally *tally, struct client *client);
-void totals_remove(struct client_tally *tally, struct client *client);
+void totals_review(struct client_tally *tally, struct client_share *share);
+void totals_remove(struct client_tally *tally, struct client_share *share);
 struct client_totals totals_read(const struct client_tally *tally);

@@ -20,7 +20,7 @@
 
 enum {
     LONG_SIZE = 0xff,    /* the byte that announces a size of four bytes */
-    ALLOCATION_MIN = 64, /* bytes of a block with its header; then as memory_round_up() has it */
+    ALLOCATION_MIN = 64, /* bytes of a trimmed block, with its header */
     BARE_MAX = 512,      /* bytes of the largest block without links */
     SECOND_ALLOCATION = 1024,
     FULL_ALLOCATION_FROM = 4, /* blocks: a queue with this many gets new ones at full size */
@@ -209,7 +209,7 @@ static uint32_t exact_allocation(const struct queue *queue, uint32_t items) {
 static uint32_t allocation_for(const struct queue *queue, uint32_t items, struct limits limits) {
     uint32_t needed = exact_allocation(queue, items);
     if (items > limits.bytes) return needed;
-    return needed <= ALLOCATION_MIN ? ALLOCATION_MIN : (uint32_t)memory_round_up(needed);
+    return (uint32_t)memory_round_up(needed);
 }
 
 /* Makes the neighbours, or the queue's ends, point to the block. */

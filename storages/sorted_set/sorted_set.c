@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/memory_sized.h"
 #include "base/packed.h"
 #include "base/prefetch.h"
 #include "base/table.h"
@@ -14,10 +15,12 @@
 #include "storages/core/structures/value_view.h"
 
 struct sorted_set {
-    struct packed *packed;   /* NULL once it is large */
-    struct table *table;     /* of struct score_member; NULL while packed */
-    struct score_tree *tree; /* of the same; NULL while packed, and while it is being freed */
-    uint64_t hash_seed;
+    struct packed *packed; /* NULL once it is large */
+    struct table *table;   /* of struct score_member; NULL while packed */
+    union {
+        struct score_tree *tree; /* of the same; NULL while it is being freed */
+        uint64_t hash_seed;      /* while packed */
+    };
 };
 
 static struct bytes entry_key(const void *entry) {
@@ -48,35 +51,28 @@ static void add_member(struct table *table, struct score_tree *tree, struct scor
 /* --- life ---------------------------------------------------------------------------------- */
 
 struct sorted_set *sorted_set_create(uint64_t hash_seed) {
-    struct sorted_set *set = memory_allocate(sizeof(*set));
+    struct sorted_set *set = memory_allocate_sized(sizeof(*set));
     *set = (struct sorted_set){.packed = packed_create(), .hash_seed = hash_seed};
     return set;
 }
 
 struct sorted_set *sorted_set_of_packed(struct packed *packed, uint64_t hash_seed) {
     CHECK(packed_count(packed) % 2 == 0);
-    struct sorted_set *set = memory_allocate(sizeof(*set));
+    struct sorted_set *set = memory_allocate_sized(sizeof(*set));
     *set = (struct sorted_set){.packed = packed, .hash_seed = hash_seed};
     return set;
 }
 
 struct sorted_set *sorted_set_create_large(uint64_t hash_seed) {
-    struct sorted_set *set = memory_allocate(sizeof(*set));
+    struct sorted_set *set = memory_allocate_sized(sizeof(*set));
     *set = (struct sorted_set){.table = table_create(entry_key, hash_seed),
-                               .tree = score_tree_create(),
-                               .hash_seed = hash_seed};
+                               .tree = score_tree_create()};
     return set;
 }
 
 struct sorted_set *sorted_set_copy(const struct sorted_set *set) {
-    struct sorted_set *copy = memory_allocate(sizeof(*copy));
-    *copy = (struct sorted_set){.hash_seed = set->hash_seed};
-    if (set->packed != NULL) {
-        copy->packed = packed_copy(set->packed);
-        return copy;
-    }
-    copy->table = table_create(entry_key, copy->hash_seed);
-    copy->tree = score_tree_create();
+    if (set->packed != NULL) return sorted_set_of_packed(packed_copy(set->packed), set->hash_seed);
+    struct sorted_set *copy = sorted_set_create_large(table_seed(set->table));
     for (uint32_t i = 0; i < table_span(set->table); i++) {
         const struct score_member *member = table_at(set->table, i);
         if (member == NULL) continue;
@@ -89,14 +85,14 @@ struct sorted_set *sorted_set_copy(const struct sorted_set *set) {
 
 void sorted_set_destroy(struct sorted_set *set) {
     if (set == NULL) return;
-    score_tree_destroy(set->tree);
     if (set->table != NULL) {
+        score_tree_destroy(set->tree);
         for (uint32_t i = 0; i < table_span(set->table); i++)
             memory_release(table_at(set->table, i));
         table_destroy(set->table);
     }
     packed_destroy(set->packed);
-    memory_release(set);
+    memory_release_sized(set, sizeof(*set));
 }
 
 uint32_t sorted_set_size(const struct sorted_set *set) {
@@ -485,7 +481,7 @@ static void class_prefetch(const void *value, unsigned stage) {
 
 static size_t class_memory(const void *value) {
     const struct sorted_set *set = value;
-    size_t own = memory_usable_size(set);
+    size_t own = memory_usable_sized(set, sizeof(*set));
     if (set->packed != NULL) return own + packed_memory(set->packed);
     return own + table_memory(set->table) + score_tree_memory(set->tree) +
            table_entries_memory(set->table);
@@ -504,7 +500,7 @@ static uint64_t class_effort(const void *value) {
 
 void sorted_set_check(const struct sorted_set *set) {
     CHECK((set->packed == NULL) != (set->table == NULL));
-    CHECK((set->table == NULL) == (set->tree == NULL));
+    CHECK(set->table == NULL || set->tree != NULL);
     if (set->packed != NULL) {
         packed_check(set->packed);
         CHECK(packed_count(set->packed) % 2 == 0);
@@ -573,7 +569,7 @@ static void *class_defragment(void *value, struct defragment_step *step) {
         set->tree = score_tree_defragment(set->tree, move_member, set->table, step);
         if (table_view_of(set->table) != NULL) return set;
     }
-    return defragment_block(step, set);
+    return defragment_sized(step, set, sizeof(*set));
 }
 
 const struct item_class sorted_set_class = {

@@ -40,7 +40,7 @@ struct bucket {
 };
 _Static_assert(sizeof(struct bucket) == 64, "a bucket is one cache line");
 
-static const struct segments_layout array_layout = {sizeof(void *), 13, 8};
+static const struct segments_layout array_layout = {sizeof(void *), 13, 2};
 static const struct segments_layout bucket_layout = {sizeof(struct bucket), 10, 1};
 static const struct segments_layout hole_layout = {sizeof(uint32_t), 14, 8};
 
@@ -345,9 +345,13 @@ uint64_t table_entries_logical_size(const struct table *table) {
     return table->entries_size;
 }
 
-uint64_t table_logical_size(const struct table *table) {
+uint64_t table_logical_overhead(uint64_t entries) {
     const uint64_t table_bytes = 256, position_bytes = 20;
-    return table_bytes + table->entries_size + table_size(table) * position_bytes;
+    return table_bytes + entries * position_bytes;
+}
+
+uint64_t table_logical_size(const struct table *table) {
+    return table_logical_overhead(table_size(table)) + table->entries_size;
 }
 
 uint32_t table_span(const struct table *table) {
@@ -496,7 +500,9 @@ uint32_t table_add_hashed(struct table *table, void *entry, uint64_t hash) {
     *array_slot(table, position) = slot;
     table->span++;
     index_add(table, hash_bucket(table, hash), hash_tag(hash), position);
-    if (table->span > (uint64_t)table->bucket_count * SLOTS_GROW) index_split_one(table);
+    /* The first bucket fills up before it is split, which saves much of a small table. */
+    if (table->span > (uint64_t)table->bucket_count * SLOTS_GROW && table->span > BUCKET_SLOTS)
+        index_split_one(table);
     return position;
 }
 
@@ -628,17 +634,6 @@ struct table *table_defragment(struct table *table, struct defragment_step *step
     for (size_t i = 0; i < COUNT_OF(parts); i++)
         segments_defragment(parts[i], step);
     return table->view == NULL ? defragment_block(step, table) : table;
-}
-
-void table_defragment_entries(struct table *table, struct defragment_step *step) {
-    enum { PREFETCH_DISTANCE = 8 };
-    for (defragment_resume(step, table->span); defragment_next(step);) {
-        uint32_t position = (uint32_t)step->left;
-        if (position >= PREFETCH_DISTANCE)
-            prefetch_line(table_at(table, position - PREFETCH_DISTANCE));
-        void *entry = table_at(table, position);
-        if (entry != NULL) table_relocate(table, position, defragment_block(step, entry));
-    }
 }
 
 /* --- invariants ----------------------------------------------------------------------------- */

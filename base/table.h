@@ -46,6 +46,7 @@ uint64_t table_entries_logical_size(const struct table *table);
 /* That total plus a fixed cost for the table and for each entry's position. It depends neither on
  * the hash seed nor on the table's history. */
 uint64_t table_logical_size(const struct table *table);
+uint64_t table_logical_overhead(uint64_t entries); /* the fixed costs alone */
 
 /* The hash to hand to the _hashed calls: computed once per key. */
 uint64_t table_hash(const struct table *table, struct bytes key);
@@ -113,8 +114,6 @@ struct table *table_defragment(struct table *table, struct defragment_step *step
 bool table_release_some(struct table *table, uint64_t *budget);
 /* Bytes of the entries, reckoned from a few of them. */
 size_t table_entries_memory(const struct table *table);
-/* Moves entries, and uses the step's cursor for their positions. */
-void table_defragment_entries(struct table *table, struct defragment_step *step);
 
 /* --- a view: the entries as they are now, to be read in their order while the table changes -----
  *

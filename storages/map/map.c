@@ -11,7 +11,7 @@
 #include "base/table.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/structures/field_names.h"
-#include "storages/core/structures/value_view.h"
+#include "storages/core/structures/sized_entries.h"
 #include "storages/map/map_internal.h"
 
 static struct bytes entry_value(const struct map_entry *entry) {
@@ -26,8 +26,19 @@ static int64_t entry_logical_size(const struct map_entry *entry) {
     return 16 + (int64_t)entry->field_size + (int64_t)entry->value_size;
 }
 
+/* A small entry gets no spare room: it would waste much, and moving it is cheap. */
 static size_t entry_block_size(size_t field_size, size_t value_size) {
-    return memory_round_up(sizeof(struct map_entry) + field_size + value_size);
+    size_t size = sizeof(struct map_entry) + field_size + value_size;
+    return size <= 256 ? (size + 3) & ~(size_t)3 : memory_round_up(size);
+}
+
+static size_t entry_size(const void *entry) {
+    const struct map_entry *map_entry = entry;
+    return entry_block_size(map_entry->field_size, map_entry->value_size);
+}
+
+static void entry_release(const struct table *table, struct map_entry *entry) {
+    sized_entry_release(table, entry, entry_size(entry));
 }
 
 static void entry_set_value(struct map_entry *entry, struct bytes value) {
@@ -37,8 +48,7 @@ static void entry_set_value(struct map_entry *entry, struct bytes value) {
 
 static struct map_entry *entry_create(struct bytes field, struct bytes value) {
     CHECK(field.size <= UINT32_MAX / 2 && value.size <= UINT32_MAX / 2);
-    struct map_entry *entry =
-        memory_allocate(memory_for_element(entry_block_size(field.size, value.size)));
+    struct map_entry *entry = sized_entry_allocate(entry_block_size(field.size, value.size));
     entry->field_size = (uint32_t)field.size;
     if (field.size > 0) memcpy(entry->bytes, field.data, field.size);
     entry_set_value(entry, value);
@@ -77,9 +87,7 @@ void map_destroy(struct map *map) {
     if (map->packed != NULL) {
         destroy_packed(map);
     } else {
-        for (uint32_t i = 0; i < table_span(map->table); i++)
-            memory_release(table_at(map->table, i));
-        table_destroy(map->table);
+        sized_entries_destroy(map->table, entry_size);
     }
     memory_release_sized(map, sizeof(*map));
 }
@@ -298,8 +306,7 @@ static bool set_table(struct map *map, struct bytes field, struct bytes value) {
                                                  entry_block_size(field.size, value.size)) {
         entry_set_value(entry, value);
     } else {
-        table_release_entry(map->table,
-                            table_replace(map->table, position, entry_create(field, value)));
+        entry_release(map->table, table_replace(map->table, position, entry_create(field, value)));
     }
     return false;
 }
@@ -324,7 +331,7 @@ bool map_adopt(struct map *map, struct bytes field, struct bytes value, char *al
     }
     bool has_field = field.data == allocation;
     struct map_entry *entry =
-        memory_resize(allocation, memory_for_element(entry_block_size(field.size, value.size)));
+        sized_entry_adopt(allocation, entry_block_size(field.size, value.size));
     if (value.size > 0)
         memmove(entry->bytes + field.size, has_field ? value.data : (char *)entry, value.size);
     if (field.size > 0) memmove(entry->bytes, has_field ? (char *)entry : field.data, field.size);
@@ -339,8 +346,8 @@ bool map_delete(struct map *map, struct bytes field, bool leave_hole) {
     uint32_t position = table_find(map->table, field);
     if (position == TABLE_NONE) return false;
     table_add_logical_size(map->table, -entry_logical_size(table_at(map->table, position)));
-    table_release_entry(map->table, leave_hole ? table_remove_leaving_hole(map->table, position)
-                                               : table_remove(map->table, position));
+    entry_release(map->table, leave_hole ? table_remove_leaving_hole(map->table, position)
+                                         : table_remove(map->table, position));
     return true;
 }
 
@@ -420,7 +427,8 @@ static void class_destroy(void *value) {
 static bool class_destroy_some(void *value, uint64_t *budget) {
     struct map *map = value;
     if (map_is_extended(map) && !extended_map_release_some(map, budget)) return false;
-    if (map->packed == NULL && !table_release_some(map->table, budget)) return false;
+    if (map->packed == NULL && !sized_entries_release_some(map->table, entry_size, budget))
+        return false;
     map_destroy(map);
     return true;
 }
@@ -479,7 +487,7 @@ static size_t class_memory(const void *value) {
     size_t own = memory_usable_sized(value, sizeof(*map));
     if (map_is_extended(value)) own += extended_map_memory(value);
     if (map->packed != NULL) return own + packed_memory(map->packed);
-    return own + table_memory(map->table) + table_entries_memory(map->table);
+    return own + table_memory(map->table) + sized_entries_memory(map->table, entry_size);
 }
 
 static const struct table *class_elements(const void *value) {
@@ -558,7 +566,7 @@ static void *class_defragment(void *value, struct defragment_step *step) {
         pairs->packed = packed_defragment(pairs->packed, step);
     } else {
         pairs->table = table_defragment(pairs->table, step);
-        table_defragment_entries(pairs->table, step);
+        sized_entries_defragment(pairs->table, entry_size, step);
     }
     bool has_view = pairs->packed == NULL && table_view_of(pairs->table) != NULL;
     if (map_is_extended(map)) extended_map_defragment(map, end, step);

@@ -1,4 +1,5 @@
 storages_sources += files(
+  'packed_set.c',
   'rdb_set.c',
   'set.c',
   'set_algebra_commands.c',

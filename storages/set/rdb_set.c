@@ -32,10 +32,9 @@ static bool write(struct rdb_output *output, const void *set, struct rdb_walk *w
 /* --- member by member ------------------------------------------------------------------------- */
 
 static void *create(const struct rdb_loader *loader, uint64_t count) {
-    uint64_t hash_seed = storages_hash_seed(loader->storages);
-    int64_t integers_max = storages_settings(loader->storages)->set_max_intset_entries;
-    bool is_table = loader->literal || (int64_t)count > integers_max;
-    return is_table ? set_create_table(hash_seed) : set_create(hash_seed);
+    struct set_limits limits = set_limits_of(loader->storages);
+    bool is_table = loader->literal || (int64_t)count > limits.integers_max;
+    return is_table ? set_create_for_strings(count, &limits) : set_create();
 }
 
 static enum rdb_progress read_member(struct rdb_loader *loader) {
@@ -43,10 +42,10 @@ static enum rdb_progress read_member(struct rdb_loader *loader) {
     if (loader->left[0] == 0) return RDB_DONE;
     enum rdb_progress progress = rdb_read_element_with(loader, SET_ENTRY_OVERHEAD, &member);
     if (progress != RDB_GO_ON) return progress;
-    int64_t integers_max = storages_settings(loader->storages)->set_max_intset_entries;
+    struct set_limits limits = set_limits_of(loader->storages);
     char *block = rdb_take_long(loader->input->owner);
-    if (block == NULL ? !set_add(loader->value, member, integers_max)
-                      : !set_adopt(loader->value, block, member.size))
+    if (block == NULL ? !set_add(loader->value, member, &limits)
+                      : !set_adopt(loader->value, block, member.size, &limits))
         return rdb_malformed(loader->input, "duplicate member");
     loader->left[0]--;
     return RDB_GO_ON;
@@ -74,23 +73,22 @@ static struct set *build_from_intset(struct rdb_loader *loader, struct bytes byt
         if (integer_at(values, width, i - 1) >= integer_at(values, width, i)) return NULL;
 
     *complaint = NULL;
-    uint64_t hash_seed = storages_hash_seed(loader->storages);
-    int64_t integers_max = storages_settings(loader->storages)->set_max_intset_entries;
-    if (!loader->literal && count > integers_max) {
-        struct set *set = set_create_table(hash_seed);
+    struct set_limits limits = set_limits_of(loader->storages);
+    if (!loader->literal && count > limits.integers_max) {
+        struct set *set = set_create_for_strings(count, &limits);
         for (uint32_t i = 0; i < count; i++) {
             char text[NUMBER_TEXT_MAX];
             size_t size = number_print_i64(text, integer_at(values, width, i));
-            set_add(set, bytes_of(text, size), integers_max);
+            set_add(set, bytes_of(text, size), &limits);
         }
         return set;
     }
     char *block = loader->literal ? rdb_take_long(loader->input->owner) : NULL;
-    if (block != NULL) return set_of_integers(integers_adopt(block, count, width), hash_seed);
+    if (block != NULL) return set_of_integers(integers_adopt(block, count, width));
     struct integers *integers = integers_create();
     for (uint32_t i = 0; i < count; i++)
         integers_add(&integers, integer_at(values, width, i));
-    return set_of_integers(integers, hash_seed);
+    return set_of_integers(integers);
 }
 
 static struct set *build_from_listpack(struct rdb_loader *loader, struct bytes bytes,
@@ -98,17 +96,17 @@ static struct set *build_from_listpack(struct rdb_loader *loader, struct bytes b
     struct rdb_packed walk;
     *complaint = rdb_packed_open(&walk, RDB_KIND_LISTPACK, bytes);
     if (*complaint != NULL) return NULL;
-    uint64_t hash_seed = storages_hash_seed(loader->storages);
-    int64_t integers_max = storages_settings(loader->storages)->set_max_intset_entries;
-    struct set *set =
-        walk.announced > integers_max ? set_create_table(hash_seed) : set_create(hash_seed);
+    struct set_limits limits = set_limits_of(loader->storages);
+    struct set *set = walk.announced > limits.integers_max
+                          ? set_create_for_strings((uint64_t)walk.announced, &limits)
+                          : set_create();
     struct packed_value value;
     while (rdb_packed_next(&walk, &value, complaint)) {
         char scratch[NUMBER_TEXT_MAX];
         struct bytes member = packed_value_bytes(&value, scratch);
         if (member.size > RDB_ELEMENT_MAX)
             *complaint = "an element of more than 1 GiB";
-        else if (!set_add(set, member, integers_max))
+        else if (!set_add(set, member, &limits))
             *complaint = rdb_comes_twice;
         if (*complaint != NULL) break;
     }

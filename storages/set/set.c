@@ -1,25 +1,28 @@
-/* set.c: two forms behind one face. A text is looked up among integers only if it is the canonical
- * form of one, so "07" is no member of {7}. */
+/* set.c: three forms behind one face. A text is looked up among integers only if it is the
+ * canonical form of one, so "07" is no member of {7}. */
 #include "storages/set/set.h"
 
 #include "base/hash.h"
 #include "base/integers.h"
 #include "base/memory.h"
 #include "base/memory_sized.h"
-#include "base/prefetch.h"
 #include "base/table.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/core/structures/settings.h"
-#include "storages/core/structures/value_view.h"
+#include "storages/core/structures/sized_entries.h"
+#include "storages/set/packed_set.h"
+
+enum { MEMBER_LOGICAL_BYTES = 12 };
+
+enum set_form { SET_INTEGERS, SET_PACKED, SET_TABLE, SET_FORM_MASK };
 
 struct set {
-    struct integers *integers; /* NULL once it is a table */
-    struct table *table;       /* of struct set_entry; NULL while integers */
-    uint64_t hash_seed;
+    uintptr_t word; /* the address of the contents, plus their enum set_form */
 };
 
+/* Of a table. */
 struct set_entry {
     uint32_t size;
     char bytes[];
@@ -30,35 +33,20 @@ static struct bytes entry_bytes(const void *entry) {
     return bytes_of(set_entry->bytes, set_entry->size);
 }
 
-/* A short member is a sized block (memory_sized.h). A long one is an ordinary block, because it may
- * come from the loader, and a snapshot's view may take it over. */
-static bool is_short(size_t member_size) {
-    return member_size <= 1024;
-}
-
-static size_t entry_size(const struct set_entry *entry) {
-    return sizeof(*entry) + entry->size;
+static size_t entry_size(const void *entry) {
+    return sizeof(struct set_entry) + entry_bytes(entry).size;
 }
 
 static struct set_entry *entry_create(struct bytes member) {
     CHECK(member.size <= UINT32_MAX / 2);
-    size_t size = sizeof(struct set_entry) + member.size;
-    struct set_entry *entry = is_short(member.size) ? memory_allocate_sized(size)
-                                                    : memory_allocate(memory_for_element(size));
+    struct set_entry *entry = sized_entry_allocate(sizeof(*entry) + member.size);
     entry->size = (uint32_t)member.size;
     if (member.size > 0) memcpy(entry->bytes, member.data, member.size);
     return entry;
 }
 
-static void entry_release(const struct table *table, struct set_entry *entry) {
-    if (is_short(entry->size))
-        memory_release_sized(entry, entry_size(entry));
-    else
-        table_release_entry(table, entry);
-}
-
 static int64_t member_logical_size(struct bytes member) {
-    return 12 + (int64_t)member.size;
+    return MEMBER_LOGICAL_BYTES + (int64_t)member.size;
 }
 
 static void add_member(struct table *table, struct bytes member, uint64_t hash) {
@@ -66,164 +54,280 @@ static void add_member(struct table *table, struct bytes member, uint64_t hash) 
     table_add_logical_size(table, member_logical_size(member));
 }
 
-struct set *set_create(uint64_t hash_seed) {
-    struct set *set = memory_allocate(sizeof(*set));
-    *set = (struct set){.integers = integers_create(), .hash_seed = hash_seed};
+/* --- the forms ----------------------------------------------------------------------------- */
+
+/* NULL if the set has another form. */
+static void *contents_as(const struct set *set, enum set_form form) {
+    return (set->word & SET_FORM_MASK) == form ? (void *)(set->word - form) : NULL;
+}
+
+static struct integers *as_integers(const struct set *set) {
+    return contents_as(set, SET_INTEGERS);
+}
+
+static struct packed_set *as_packed(const struct set *set) {
+    return contents_as(set, SET_PACKED);
+}
+
+static struct table *as_table(const struct set *set) {
+    return contents_as(set, SET_TABLE);
+}
+
+static struct set in_form(enum set_form form, void *contents) {
+    return (struct set){(uintptr_t)contents + form};
+}
+
+static struct set *allocate_set(struct set contents) {
+    struct set *set = memory_allocate_sized(sizeof(*set));
+    *set = contents;
     return set;
 }
 
-struct set *set_of_integers(struct integers *integers, uint64_t hash_seed) {
-    struct set *set = memory_allocate(sizeof(*set));
-    *set = (struct set){.integers = integers, .hash_seed = hash_seed};
-    return set;
+static void destroy_contents(struct set set) {
+    if (as_table(&set) != NULL)
+        sized_entries_destroy(as_table(&set), entry_size);
+    else if (as_packed(&set) != NULL)
+        packed_set_destroy(as_packed(&set));
+    else
+        integers_destroy(as_integers(&set));
 }
 
-struct set *set_create_table(uint64_t hash_seed) {
-    struct set *set = memory_allocate(sizeof(*set));
-    *set = (struct set){.table = table_create(entry_bytes, hash_seed), .hash_seed = hash_seed};
-    return set;
+struct set_limits set_limits_of(struct storages *storages) {
+    const struct storages_settings *settings = storages_settings(storages);
+    return (struct set_limits){.integers_max = settings->set_max_intset_entries,
+                               .packed_members_max = settings->set_max_listpack_entries,
+                               .packed_size_max = settings->set_max_listpack_value,
+                               .hash_seed = storages_hash_seed(storages)};
+}
+
+struct set *set_create(void) {
+    return set_of_integers(integers_create());
+}
+
+struct set *set_of_integers(struct integers *integers) {
+    return allocate_set(in_form(SET_INTEGERS, integers));
+}
+
+static struct set no_strings(uint64_t expected, const struct set_limits *limits) {
+    if (expected <= PACKED_SET_SPAN_MAX && (int64_t)expected <= limits->packed_members_max)
+        return in_form(SET_PACKED, packed_set_create(limits->hash_seed));
+    return in_form(SET_TABLE, table_create(entry_bytes, limits->hash_seed));
+}
+
+struct set *set_create_for_strings(uint64_t expected, const struct set_limits *limits) {
+    return allocate_set(no_strings(expected, limits));
 }
 
 void set_destroy(struct set *set) {
     if (set == NULL) return;
-    if (set->table != NULL) {
-        for (uint32_t i = 0; i < table_span(set->table); i++) {
-            struct set_entry *entry = table_at(set->table, i);
-            if (entry != NULL) entry_release(set->table, entry);
-        }
-        table_destroy(set->table);
-    }
-    integers_destroy(set->integers);
-    memory_release(set);
-}
-
-/* All members, in their order, in a new table. */
-static struct table *copy_to_table(const struct set *set) {
-    struct table *table = table_create(entry_bytes, set->hash_seed);
-    for (uint32_t i = 0; i < set_span(set); i++) {
-        struct bytes member;
-        char scratch[NUMBER_TEXT_MAX];
-        if (set_at(set, i, &member, scratch)) add_member(table, member, table_hash(table, member));
-    }
-    return table;
+    destroy_contents(*set);
+    memory_release_sized(set, sizeof(*set));
 }
 
 struct set *set_copy(const struct set *set) {
-    struct set *copy = memory_allocate(sizeof(*copy));
-    *copy = (struct set){.hash_seed = set->hash_seed};
-    if (set->integers != NULL) {
-        copy->integers = integers_copy(set->integers);
-    } else {
-        copy->table = copy_to_table(set);
+    if (set_is_integers(set)) return set_of_integers(integers_copy(as_integers(set)));
+    if (as_packed(set) != NULL)
+        return allocate_set(in_form(SET_PACKED, packed_set_copy(as_packed(set))));
+    struct table *table = as_table(set), *copy = table_create(entry_bytes, table_seed(table));
+    for (uint32_t i = 0; i < table_span(table); i++) {
+        const struct set_entry *entry = table_at(table, i);
+        if (entry != NULL)
+            add_member(copy, entry_bytes(entry), table_hash(copy, entry_bytes(entry)));
     }
-    return copy;
+    return allocate_set(in_form(SET_TABLE, copy));
 }
 
 uint32_t set_size(const struct set *set) {
-    return set->integers != NULL ? integers_count(set->integers) : table_size(set->table);
+    if (as_table(set) != NULL) return table_size(as_table(set));
+    if (as_packed(set) != NULL) return packed_set_size(as_packed(set));
+    return integers_count(as_integers(set));
 }
 
 bool set_is_integers(const struct set *set) {
-    return set->integers != NULL;
+    return as_integers(set) != NULL;
 }
 
 const struct integers *set_integers(const struct set *set) {
-    return set->integers;
+    return as_integers(set);
+}
+
+static bool find_position(const struct set *set, struct bytes member, uint32_t *position) {
+    if (as_table(set) != NULL) {
+        *position = table_find(as_table(set), member);
+        return *position != TABLE_NONE;
+    }
+    if (as_packed(set) != NULL) {
+        *position = packed_set_find(as_packed(set), member);
+        return *position != PACKED_SET_NONE;
+    }
+    int64_t integer;
+    return number_parse_i64(member, &integer) && integers_find(as_integers(set), integer, position);
 }
 
 bool set_has(const struct set *set, struct bytes member) {
-    if (set->table != NULL) return table_find(set->table, member) != TABLE_NONE;
-    int64_t integer;
-    uint32_t index;
-    return number_parse_i64(member, &integer) && integers_find(set->integers, integer, &index);
+    return find_position(set, member, &(uint32_t){0});
 }
 
-static void convert_to_table(struct set *set) {
-    set->table = copy_to_table(set);
-    integers_destroy(set->integers);
-    set->integers = NULL;
+static void remove_from_table(struct table *table, uint32_t position, bool leave_hole) {
+    struct set_entry *entry =
+        leave_hole ? table_remove_leaving_hole(table, position) : table_remove(table, position);
+    table_add_logical_size(table, -member_logical_size(entry_bytes(entry)));
+    sized_entry_release(table, entry, entry_size(entry));
 }
 
-static bool add_integer(struct set *set, int64_t integer, int64_t integers_max) {
-    if (!integers_add(&set->integers, integer)) return false;
-    if (integers_count(set->integers) > integers_max) convert_to_table(set);
-    return true;
-}
-
-bool set_add(struct set *set, struct bytes member, int64_t integers_max) {
-    if (set->integers != NULL) {
-        int64_t integer;
-        bool has_room = integers_count(set->integers) < INTEGERS_COUNT_MAX || set_has(set, member);
-        if (has_room && number_parse_i64(member, &integer))
-            return add_integer(set, integer, integers_max);
-        convert_to_table(set);
+/* Repeats the removals of the current unit, so that the table fills its holes in the same order. */
+static void unpack_to_table(struct set *set, uint64_t hash_seed) {
+    struct packed_set *packed = as_packed(set);
+    struct table *table = table_create(entry_bytes, hash_seed);
+    struct bytes member;
+    for (uint32_t i = 0; i < packed_set_span(packed); i++) {
+        (void)packed_set_at(packed, i, &member);
+        add_member(table, member, table_hash(table, member));
     }
-    uint64_t hash = table_hash(set->table, member);
-    if (table_find_hashed(set->table, member, hash) != TABLE_NONE) return false;
-    add_member(set->table, member, hash);
+    for (uint32_t i = 0, hole; (hole = packed_set_noted_hole(packed, i)) != PACKED_SET_NONE; i++) {
+        remove_from_table(table, hole, true);
+        if (packed_set_at(packed, hole, &member))
+            add_member(table, member, table_hash(table, member));
+    }
+    packed_set_destroy(packed);
+    *set = in_form(SET_TABLE, table);
+}
+
+static bool add_string(struct set *set, struct bytes member, const struct set_limits *limits) {
+    struct packed_set *packed = as_packed(set);
+    if (packed != NULL) {
+        if (packed_set_find(packed, member) != PACKED_SET_NONE) return false;
+        if (packed_set_size(packed) < limits->packed_members_max &&
+            (int64_t)member.size <= limits->packed_size_max &&
+            packed_set_has_room(packed, member)) {
+            packed_set_add(&packed, member);
+            *set = in_form(SET_PACKED, packed);
+            return true;
+        }
+        unpack_to_table(set, limits->hash_seed);
+    }
+    struct table *table = as_table(set);
+    uint64_t hash = table_hash(table, member);
+    if (table_find_hashed(table, member, hash) != TABLE_NONE) return false;
+    add_member(table, member, hash);
     return true;
 }
 
-bool set_adopt(struct set *set, char *allocation, size_t size) {
-    CHECK(!is_short(size));
-    if (set->integers != NULL) convert_to_table(set);
-    struct set_entry *entry = memory_resize(allocation, memory_for_element(sizeof(*entry) + size));
+static void convert_to_strings(struct set *set, const struct set_limits *limits) {
+    struct set strings = no_strings(set_size(set), limits);
+    for (uint32_t i = 0; i < set_span(set); i++) {
+        struct bytes member;
+        char scratch[NUMBER_TEXT_MAX];
+        if (set_at(set, i, &member, scratch)) (void)add_string(&strings, member, limits);
+    }
+    destroy_contents(*set);
+    *set = strings;
+}
+
+static bool add_integer(struct set *set, int64_t integer, const struct set_limits *limits) {
+    struct integers *integers = as_integers(set);
+    if (!integers_add(&integers, integer)) return false;
+    *set = in_form(SET_INTEGERS, integers);
+    if (integers_count(integers) > limits->integers_max) convert_to_strings(set, limits);
+    return true;
+}
+
+bool set_add(struct set *set, struct bytes member, const struct set_limits *limits) {
+    if (set_is_integers(set)) {
+        int64_t integer;
+        bool has_room = set_size(set) < INTEGERS_COUNT_MAX || set_has(set, member);
+        if (has_room && number_parse_i64(member, &integer))
+            return add_integer(set, integer, limits);
+        convert_to_strings(set, limits);
+    }
+    return add_string(set, member, limits);
+}
+
+bool set_adopt(struct set *set, char *allocation, size_t size, const struct set_limits *limits) {
+    if (set_is_integers(set)) convert_to_strings(set, limits);
+    if (as_packed(set) != NULL) unpack_to_table(set, limits->hash_seed);
+    struct set_entry *entry = sized_entry_adopt(allocation, sizeof(*entry) + size);
     memmove(entry->bytes, entry, size);
     entry->size = (uint32_t)size;
     if (set_has(set, entry_bytes(entry))) {
         memory_release(entry);
         return false;
     }
-    (void)table_add(set->table, entry);
-    table_add_logical_size(set->table, member_logical_size(entry_bytes(entry)));
+    (void)table_add(as_table(set), entry);
+    table_add_logical_size(as_table(set), member_logical_size(entry_bytes(entry)));
     return true;
 }
 
-static void remove_from_table(struct set *set, uint32_t position, bool leave_hole) {
-    struct bytes member = entry_bytes(table_at(set->table, position));
-    table_add_logical_size(set->table, -member_logical_size(member));
-    entry_release(set->table, leave_hole ? table_remove_leaving_hole(set->table, position)
-                                         : table_remove(set->table, position));
+/* The logical size of a set of strings, without the bytes of its members. */
+static uint64_t logical_overhead(uint64_t members) {
+    return table_logical_overhead(members) + members * MEMBER_LOGICAL_BYTES;
+}
+
+static bool is_packable(struct bytes member, const struct set_limits *limits) {
+    return member.size <= PACKED_SET_MEMBER_MAX && (int64_t)member.size <= limits->packed_size_max;
+}
+
+uint64_t set_unpacking_bytes(const struct set *set, struct bytes member,
+                             const struct set_limits *limits) {
+    uint32_t size = set_size(set), span = set_span(set);
+    if (set_is_integers(set) || size > limits->packed_members_max || span > PACKED_SET_SPAN_MAX)
+        return 0;
+    uint64_t logical_size = set_class.logical_size(set);
+    uint64_t bytes = logical_size - logical_overhead(size);
+    bool has_room = size < limits->packed_members_max && span < PACKED_SET_SPAN_MAX &&
+                    bytes + member.size <= PACKED_SET_BYTES_MAX && is_packable(member, limits);
+    if (has_room || bytes > PACKED_SET_BYTES_MAX || set_has(set, member)) return 0;
+    for (uint32_t i = 0; i < span; i++) {
+        struct bytes other;
+        char scratch[NUMBER_TEXT_MAX];
+        if (set_at(set, i, &other, scratch) && !is_packable(other, limits)) return 0;
+    }
+    return logical_size;
 }
 
 bool set_remove(struct set *set, struct bytes member, bool leave_hole) {
-    if (set->integers != NULL) {
-        int64_t integer;
-        return number_parse_i64(member, &integer) && integers_remove(&set->integers, integer);
-    }
-    uint32_t position = table_find(set->table, member);
-    if (position == TABLE_NONE) return false;
-    remove_from_table(set, position, leave_hole);
+    uint32_t position;
+    if (!find_position(set, member, &position)) return false;
+    set_remove_at(set, position, leave_hole);
     return true;
 }
 
 bool set_has_holes(const struct set *set) {
-    return set->table != NULL && table_span(set->table) != table_size(set->table);
+    return set_span(set) != set_size(set);
 }
 
 uint32_t set_span(const struct set *set) {
-    return set->integers != NULL ? integers_count(set->integers) : table_span(set->table);
+    if (as_table(set) != NULL) return table_span(as_table(set));
+    if (as_packed(set) != NULL) return packed_set_span(as_packed(set));
+    return integers_count(as_integers(set));
 }
 
 bool set_at(const struct set *set, uint32_t position, struct bytes *member,
             char scratch[NUMBER_TEXT_MAX]) {
-    if (set->integers != NULL) {
-        size_t size = number_print_i64(scratch, integers_at(set->integers, position));
+    if (as_packed(set) != NULL) return packed_set_at(as_packed(set), position, member);
+    if (set_is_integers(set)) {
+        size_t size = number_print_i64(scratch, integers_at(as_integers(set), position));
         *member = bytes_of(scratch, size);
         return true;
     }
-    const struct set_entry *entry = table_at(set->table, position);
+    const struct set_entry *entry = table_at(as_table(set), position);
     if (entry == NULL) return false;
     *member = entry_bytes(entry);
     return true;
 }
 
 void set_remove_at(struct set *set, uint32_t position, bool leave_hole) {
-    if (set->integers != NULL) {
-        bool removed = integers_remove(&set->integers, integers_at(set->integers, position));
+    struct integers *integers = as_integers(set);
+    struct packed_set *packed = as_packed(set);
+    if (integers != NULL) {
+        bool removed = integers_remove(&integers, integers_at(integers, position));
         CHECK(removed);
+        *set = in_form(SET_INTEGERS, integers);
+    } else if (packed != NULL) {
+        packed_set_remove(&packed, position, leave_hole);
+        *set = in_form(SET_PACKED, packed);
     } else {
-        remove_from_table(set, position, leave_hole);
+        remove_from_table(as_table(set), position, leave_hole);
     }
 }
 
@@ -234,20 +338,19 @@ static void class_destroy(void *value) {
 }
 
 static bool class_destroy_some(void *value, uint64_t *budget) {
-    struct set *set = value;
-    if (set->table != NULL) {
-        table_fill_holes(set->table);
-        for (; *budget > 0 && table_size(set->table) > 0; *budget -= 1)
-            entry_release(set->table, table_remove(set->table, table_size(set->table) - 1));
-        if (table_size(set->table) > 0) return false;
-    }
-    set_destroy(set);
+    struct table *table = as_table(value);
+    if (table != NULL && !sized_entries_release_some(table, entry_size, budget)) return false;
+    set_destroy(value);
     return true;
 }
 
 static void class_fill_holes(void *value) {
     struct set *set = value;
-    if (set->table != NULL) table_fill_holes(set->table);
+    struct packed_set *packed = as_packed(set);
+    if (as_table(set) != NULL) table_fill_holes(as_table(set));
+    if (packed == NULL) return;
+    packed_set_fill_holes(&packed);
+    *set = in_form(SET_PACKED, packed);
 }
 
 static void *class_copy(const void *value) {
@@ -256,12 +359,12 @@ static void *class_copy(const void *value) {
 
 static uint64_t class_digest(const void *value) {
     const struct set *set = value;
-    if (set->integers != NULL) return integers_digest(set->integers);
-    uint64_t digest = hash_chain(0, table_size(set->table));
-    for (uint32_t i = 0; i < table_span(set->table); i++) {
-        const struct set_entry *entry = table_at(set->table, i);
-        if (entry != NULL) digest = hash_chain(digest, hash_bytes(entry_bytes(entry), 0));
-    }
+    if (set_is_integers(set)) return integers_digest(as_integers(set));
+    uint64_t digest = hash_chain(0, set_size(set));
+    struct bytes member;
+    char scratch[NUMBER_TEXT_MAX];
+    for (uint32_t i = 0; i < set_span(set); i++)
+        if (set_at(set, i, &member, scratch)) digest = hash_chain(digest, hash_bytes(member, 0));
     return digest;
 }
 
@@ -269,62 +372,49 @@ static const char *class_encoding(const void *value) {
     return set_is_integers(value) ? "intset" : "hashtable";
 }
 
+/* A packed set has the logical size of its table, because another node may have that form. */
 static uint64_t class_logical_size(const void *value) {
     const struct set *set = value;
-    if (set->table != NULL) return table_logical_size(set->table);
-    return 48 + (uint64_t)4 * integers_count(set->integers);
-}
-
-/* Scales up from the first entries, as Redis does. */
-static size_t entries_memory(const struct table *table) {
-    enum { SAMPLES = 32 };
-    size_t sampled = 0, bytes = 0;
-    for (uint32_t i = 0; i < table_span(table) && sampled < SAMPLES; i++) {
-        const struct set_entry *entry = table_at(table, i);
-        if (entry == NULL) continue;
-        bytes += is_short(entry->size) ? memory_usable_sized(entry, entry_size(entry))
-                                       : memory_usable_size(entry);
-        sampled++;
-    }
-    return sampled == 0 ? 0 : bytes * table_size(table) / sampled;
+    if (as_table(set) != NULL) return table_logical_size(as_table(set));
+    uint64_t size = set_size(set);
+    if (set_is_integers(set)) return 48 + 4 * size;
+    return logical_overhead(size) + packed_set_bytes(as_packed(set));
 }
 
 static size_t class_memory(const void *value) {
     const struct set *set = value;
-    size_t own = memory_usable_size(set);
-    if (set->integers != NULL) return own + integers_memory(set->integers);
-    return own + table_memory(set->table) + entries_memory(set->table);
+    size_t own = memory_usable_sized(set, sizeof(*set));
+    if (set_is_integers(set)) return own + integers_memory(as_integers(set));
+    if (as_packed(set) != NULL) return own + packed_set_memory(as_packed(set));
+    return own + table_memory(as_table(set)) + sized_entries_memory(as_table(set), entry_size);
 }
 
 static const struct table *class_elements(const void *value) {
-    const struct set *set = value;
-    return set->table;
+    return as_table(value);
 }
 
 static uint64_t class_effort(const void *value) {
-    const struct set *set = value;
-    return set->integers != NULL ? 1 : table_size(set->table);
+    return as_table(value) == NULL ? 1 : set_size(value);
 }
 
 void set_check(const struct set *set) {
-    CHECK((set->integers == NULL) != (set->table == NULL));
-    if (set->integers != NULL) {
-        integers_check(set->integers);
-    } else {
-        table_check(set->table);
-    }
+    const struct table *table = as_table(set);
+    if (table != NULL) table_check(table);
+    if (set_is_integers(set)) integers_check(as_integers(set));
     uint32_t members = 0;
     int64_t size = 0;
     for (uint32_t i = 0; i < set_span(set); i++) {
         struct bytes member;
         char scratch[NUMBER_TEXT_MAX];
         if (!set_at(set, i, &member, scratch)) continue;
-        CHECK(set_has(set, member));
+        uint32_t position;
+        CHECK(find_position(set, member, &position) && position == i);
         members++;
         size += member_logical_size(member);
     }
     CHECK(members == set_size(set));
-    CHECK(set->table == NULL || (uint64_t)size == table_entries_logical_size(set->table));
+    CHECK(set_is_integers(set) ||
+          table_logical_overhead(members) + (uint64_t)size == class_logical_size(set));
 }
 
 static void class_check(const void *value) {
@@ -367,31 +457,20 @@ static bool class_fits_listpack(struct storages *storages, const void *set) {
     return !are_integers || set_size(set) <= settings->set_max_intset_entries;
 }
 
-static void defragment_entries(struct table *table, struct defragment_step *step) {
-    enum { PREFETCH_DISTANCE = 8 };
-    for (defragment_resume(step, table_span(table)); defragment_next(step);) {
-        uint32_t position = (uint32_t)step->left;
-        if (position >= PREFETCH_DISTANCE)
-            prefetch_line(table_at(table, position - PREFETCH_DISTANCE));
-        struct set_entry *entry = table_at(table, position);
-        if (entry == NULL) continue;
-        table_relocate(table, position,
-                       is_short(entry->size) ? defragment_sized(step, entry, entry_size(entry))
-                                             : defragment_block(step, entry));
-    }
-}
-
 static void *class_defragment(void *value, struct defragment_step *step) {
     struct set *set = value;
-    if (set->table == NULL) {
-        set->integers = defragment_block(step, set->integers);
-        step->left = 0;
+    if (as_table(set) != NULL) {
+        struct table *table = table_defragment(as_table(set), step);
+        *set = in_form(SET_TABLE, table);
+        sized_entries_defragment(table, entry_size, step);
+        if (table_view_of(table) != NULL) return set;
     } else {
-        set->table = table_defragment(set->table, step);
-        defragment_entries(set->table, step);
-        if (table_view_of(set->table) != NULL) return set;
+        *set = set_is_integers(set)
+                   ? in_form(SET_INTEGERS, defragment_block(step, as_integers(set)))
+                   : in_form(SET_PACKED, packed_set_defragment(as_packed(set), step));
+        step->left = 0;
     }
-    return defragment_block(step, set);
+    return defragment_sized(step, set, sizeof(*set));
 }
 
 const struct item_class set_class = {

@@ -1,5 +1,6 @@
 /* set_algebra_commands.c: the commands that combine sets. Each has a step that hands the members
  * of the result, one by one, to an outcome: a reply, a new set or a count. */
+#include "base/integers.h"
 #include "base/memory.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/costs.h"
@@ -39,7 +40,7 @@ static void close_operands(struct operands *operands) {
 struct outcome {
     struct reply *reply; /* or NULL */
     struct set *set;     /* or NULL */
-    int64_t integers_max;
+    struct set_limits limits;
     uint64_t count, limit; /* limit 0: none */
     uint64_t room;         /* the set stops growing once its logical size exceeds this */
     bool is_too_large;     /* or would with a member that was left out */
@@ -56,17 +57,15 @@ static bool outcome_take(struct command_call *call, struct outcome *outcome, str
         outcome->is_too_large = outcome->is_too_large || bytes > outcome->room ||
                                 !allowance_has_room_for_element(call, bytes, member.size);
         if (outcome->is_too_large) return false;
-        if (!set_add(outcome->set, member, outcome->integers_max)) return true;
+        if (!set_add(outcome->set, member, &outcome->limits)) return true;
     }
     outcome->count++;
     return outcome->count != outcome->limit;
 }
 
 static struct outcome outcome_set(struct command_call *call) {
-    return (struct outcome){.set = set_create(storages_hash_seed(call->storages)),
-                            .room = allowance_room(call),
-                            .integers_max =
-                                storages_settings(call->storages)->set_max_intset_entries};
+    return (struct outcome){
+        .set = set_create(), .limits = set_limits_of(call->storages), .room = allowance_room(call)};
 }
 
 /* False after an error reply; the incomplete set is destroyed then. */
@@ -100,12 +99,61 @@ static bool in_all(const struct operands *operands, struct bytes member) {
     return true;
 }
 
+/* An operand in which ascending integers are looked up. */
+struct integer_cursor {
+    const struct integers *integers;
+    uint32_t count, index;
+    uint64_t lookup_cost;
+};
+
+/* The integer is mostly near the previous one. */
+static bool cursor_seek(struct integer_cursor *cursor, int64_t integer) {
+    enum { STEPS_MAX = 4 };
+    for (int steps = 0; cursor->index < cursor->count; cursor->index++) {
+        int64_t next = integers_at(cursor->integers, cursor->index);
+        if (next >= integer) return next == integer;
+        if (++steps == STEPS_MAX) return integers_find(cursor->integers, integer, &cursor->index);
+    }
+    return false;
+}
+
+/* The loop of intersect() for integers alone. It counts the same work, but prints only the result.
+ */
+static void intersect_integers(const struct operands *operands, const struct integers *smallest,
+                               struct outcome *outcome) {
+    struct integer_cursor *cursors = memory_allocate(operands->count * sizeof(*cursors));
+    for (uint32_t i = 0; i < operands->count; i++) {
+        const struct set *set = operands->sets[i];
+        cursors[i] =
+            (struct integer_cursor){set_integers(set), set_size(set), 0, cost_of_set_lookup(set)};
+    }
+    uint32_t count = integers_count(smallest);
+    for (uint32_t i = 0; i < count && work_try(operands->call, COST_VISIT); i++) {
+        int64_t integer = integers_at(smallest, i);
+        struct integer_cursor *cursor = cursors, *end = cursors + operands->count;
+        while (cursor < end && work_try(operands->call, cursor->lookup_cost) &&
+               (cursor->integers == smallest || cursor_seek(cursor, integer)))
+            cursor++;
+        if (cursor < end) continue;
+        char text[NUMBER_TEXT_MAX];
+        if (!outcome_take(operands->call, outcome, bytes_of(text, number_print_i64(text, integer))))
+            break;
+    }
+    memory_release(cursors);
+}
+
 /* Asks the members of the smallest set for their presence in all others. */
 static void intersect(const struct operands *operands, struct outcome *outcome) {
     const struct set *smallest = operands->sets[0];
+    bool are_integers = true;
     for (uint32_t i = 0; i < operands->count; i++) {
         if (operands->sets[i] == NULL) return;
         if (set_size(operands->sets[i]) < set_size(smallest)) smallest = operands->sets[i];
+        are_integers = are_integers && set_is_integers(operands->sets[i]);
+    }
+    if (are_integers) {
+        intersect_integers(operands, set_integers(smallest), outcome);
+        return;
     }
     for (uint32_t i = 0; goes_on(operands, smallest, i); i++) {
         struct bytes member;
@@ -171,6 +219,7 @@ static void run_sunion(struct command_call *call) {
     struct operands operands;
     if (!open_operands(call, 1, call->count - 1, &operands)) return;
     struct outcome outcome = outcome_set(call);
+    outcome.limits.packed_members_max = 0; /* It is temporary, and a table is built faster. */
     unite(&operands, &outcome);
     close_operands(&operands);
     if (!outcome_fits(call, &outcome)) return;

@@ -31,13 +31,23 @@ static struct feeds *feeds_of(struct command_call *call, uint32_t at) {
     return changes_feeds_of(call->storages, call->db, call->args[at]);
 }
 
-static bool add_member(struct command_call *call, struct set *set, struct bytes member) {
+static bool add_member(struct command_call *call, struct set *set, struct bytes member,
+                       const struct set_limits *limits) {
     work_add(call->storages, cost_of_set_change(set));
     bool was_integers = set_is_integers(set);
-    bool added = set_add(set, member, storages_settings(call->storages)->set_max_intset_entries);
+    bool added = set_add(set, member, limits);
     if (was_integers && !set_is_integers(set))
         work_add(call->storages, (uint64_t)set_size(set) * COST_INSERT);
     return added;
+}
+
+/* Call before adding to a set that existed before the command. The logical size does not show the
+ * conversion, so a script could otherwise multiply the memory of all small sets unchecked. */
+static void charge_unpacking(struct command_call *call, const struct set *set, struct bytes member,
+                             const struct set_limits *limits) {
+    uint64_t bytes = set_unpacking_bytes(set, member, limits);
+    if (UNLIKELY(bytes > 0) && command_has_level(call, LEVEL_OF_PACKED_SETS))
+        allowance_charge(call, bytes);
 }
 
 static void changed(struct command_call *call, struct bytes key, const struct set *set,
@@ -47,13 +57,14 @@ static void changed(struct command_call *call, struct bytes key, const struct se
 
 /* After members were removed: an empty set's key goes, other sets have their holes filled when the
  * atomic unit ends. */
-static void settle(struct command_call *call, struct bytes key, struct item *item) {
+static void settle(struct command_call *call, struct bytes key, struct item *item,
+                   uint32_t removed) {
     const struct set *set = item_value(item);
     if (set_size(set) == 0) {
         keyspace_delete_item(call, item);
         keyspace_changed(call, key, "del", 0);
     } else if (set_has_holes(set)) {
-        keyspace_note_holes(call, item);
+        keyspace_note_new_holes(call, item, removed);
     }
 }
 
@@ -63,14 +74,17 @@ static void run_sadd(struct command_call *call) {
     bool wrong_type;
     struct set *set = open_set(call, &wrong_type);
     if (wrong_type) return;
-    if (set == NULL) {
-        set = set_create(storages_hash_seed(call->storages));
+    bool is_new = set == NULL;
+    if (is_new) {
+        set = set_create();
         keyspace_add(call, call->args[1], ITEM_SET, set);
     }
     int64_t added = 0;
+    struct set_limits limits = set_limits_of(call->storages);
     struct feeds *feeds = feeds_of(call, 1);
     for (uint32_t i = 2; i < call->count; i++) {
-        if (!add_member(call, set, call->args[i])) continue;
+        if (!is_new) charge_unpacking(call, set, call->args[i], &limits);
+        if (!add_member(call, set, call->args[i], &limits)) continue;
         report_member(feeds, call->args[i]);
         added++;
     }
@@ -95,7 +109,7 @@ static void run_srem(struct command_call *call) {
                  (call->count - 2) * cost_of_set_lookup(set) + (uint64_t)removed * COST_INSERT);
         if (removed > 0) {
             changed(call, call->args[1], set, "srem", (uint64_t)removed);
-            settle(call, call->args[1], item);
+            settle(call, call->args[1], item, (uint32_t)removed);
         }
     }
     reply_integer(call->reply, removed);
@@ -104,10 +118,12 @@ static void run_srem(struct command_call *call) {
 /* The destination gets the member: made if absent. */
 static void move_into(struct command_call *call, struct set *destination) {
     if (destination == NULL) {
-        destination = set_create(storages_hash_seed(call->storages));
+        destination = set_create();
         keyspace_add(call, call->args[2], ITEM_SET, destination);
     }
-    if (!add_member(call, destination, call->args[3])) return;
+    struct set_limits limits = set_limits_of(call->storages);
+    charge_unpacking(call, destination, call->args[3], &limits);
+    if (!add_member(call, destination, call->args[3], &limits)) return;
     report_member(feeds_of(call, 2), call->args[3]);
     changed(call, call->args[2], destination, "sadd", 1);
 }
@@ -136,7 +152,7 @@ static void run_smove(struct command_call *call) {
     }
     report_member(feeds_of(call, 1), call->args[3]);
     changed(call, call->args[1], source, "srem", 1);
-    settle(call, call->args[1], item);
+    settle(call, call->args[1], item, 1);
     move_into(call, destination);
     reply_integer(call->reply, 1);
 }
@@ -221,7 +237,7 @@ static void pop_members(struct command_call *call, struct item *item, uint32_t c
         set_remove_at(set, position, call->in_group);
     }
     changed(call, call->args[1], set, "spop", random_next(&random));
-    settle(call, call->args[1], item);
+    settle(call, call->args[1], item, count);
 }
 
 static void report_all_members(struct command_call *call, const struct set *set) {

@@ -28,6 +28,11 @@ def lists():
         yield ("RPUSH", b"l%015d" % n, *(b"i%07d" % (20 * n + item) for item in range(20)))
 
 
+def small_sets(count, size):
+    for n in range(count):
+        yield ("SADD", b"s%015d" % n, *(b"member:%09d" % (size * n + member) for member in range(size)))
+
+
 def members(first):
     return (b"member:%09d" % n for n in range(first, first + 20))
 
@@ -60,6 +65,9 @@ SHAPES = [
     ("strings, 16-byte keys and 32-byte values", 1_000_000, strings, 1_000_000),
     ("hashes of 10 fields, 8-byte values", 200_000, hashes, 200_000),
     ("lists of 20 elements, 8 bytes each", 100_000, lists, 100_000),
+    ("sets of 1 member of 16 bytes", 500_000, lambda: small_sets(500_000, 1), 500_000),
+    ("sets of 10 members, 16 bytes each", 100_000, lambda: small_sets(100_000, 10), 100_000),
+    ("sets of 100 members, 16 bytes each", 20_000, lambda: small_sets(20_000, 100), 20_000),
     ("set members, 16 bytes each", 1_000_000, one_set, 1),
     ("sorted set members, 16 bytes each", 1_000_000, one_sorted_set, 1),
     ("stream entries, 10-byte values", 1_000_000, one_stream, 1),

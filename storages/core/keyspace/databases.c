@@ -553,11 +553,15 @@ static void note_holes(struct storages *storages, uint8_t db, struct bytes key) 
     buffer_append_bytes(&storages->unit_noted, key);
 }
 
+void keyspace_note_new_holes(struct command_call *call, struct item *item, uint32_t count) {
+    call->storages->unit_holes += count;
+    note_holes(call->storages, call->db, item_key_span(item));
+}
+
 void keyspace_note_holes(struct command_call *call, struct item *item) {
     const struct table *table =
         storages_class(call->storages, item_type_of(item))->elements(item_value(item));
-    call->storages->unit_holes += table_take_new_holes((struct table *)(uintptr_t)table);
-    note_holes(call->storages, call->db, item_key_span(item));
+    keyspace_note_new_holes(call, item, table_take_new_holes((struct table *)(uintptr_t)table));
 }
 
 /* Two databases changed places. */

@@ -50,6 +50,14 @@ struct bound {
     uint64_t all_arguments; /* their number */
 };
 
+/* A packed set of strings is node-local. It counts as the table that its encoding names. */
+static bool is_packed(const struct storages *storages, const struct item *item) {
+    if (item == NULL || item_type_of(item) == ITEM_RECORD) return false;
+    const struct item_class *class = storages_class(storages, item_type_of(item));
+    return class->elements != NULL && class->elements(item_value(item)) == NULL &&
+           strcmp(class->encoding(item_value(item)), "hashtable") != 0;
+}
+
 static uint64_t expanded_size(const struct storages *storages, const struct item *item) {
     if (item == NULL) return 0;
     uint64_t size = keyspace_logical_size(storages, item);
@@ -57,7 +65,7 @@ static uint64_t expanded_size(const struct storages *storages, const struct item
     if (type == ITEM_RECORD) return size;
     const struct item_class *class = storages_class(storages, type);
     if (class->elements == NULL) return size;
-    if (class->elements(item_value(item)) == NULL) return size * PACKED_EXPANSION;
+    if (is_packed(storages, item)) return size * PACKED_EXPANSION;
     return class->copy_expansion == 0 ? size : size * class->copy_expansion;
 }
 
@@ -305,10 +313,14 @@ static uint64_t stored_bytes(const struct forecast_command *queued) {
     return forecast_of_arguments(bytes, queued->count - 1);
 }
 
-static bool is_packed(const struct storages *storages, const struct item *item) {
-    if (item == NULL || item_type_of(item) == ITEM_RECORD) return false;
-    const struct item_class *class = storages_class(storages, item_type_of(item));
-    return class->elements != NULL && class->elements(item_value(item)) == NULL;
+/* Whether a write may be charged for converting the value. */
+static bool may_convert(const struct storages *storages, const struct item *item) {
+    enum { PACKED_SET_LOGICAL_MAX = 33 << 10 }; /* at the limits in packed_set.h */
+    if (is_packed(storages, item)) return true;
+    return item != NULL && item_type_of(item) == ITEM_SET &&
+           storages->level >= LEVEL_OF_PACKED_SETS &&
+           keyspace_value_logical_size(storages, ITEM_SET, item_value(item)) <=
+               PACKED_SET_LOGICAL_MAX;
 }
 
 /* Whether the write can be tried on a copy of its one key, which is absent or small. */
@@ -316,7 +328,7 @@ static bool is_tried_alone(const struct storages *storages, const struct forecas
     const struct command *command = queued->command;
     if (command->growth != GROWTH_BY_ARGUMENTS || !command_names_one_key(command)) return false;
     const struct item *item = keyspace_physical(storages, queued->db, queued->args[1]);
-    return item == NULL || is_packed(storages, item);
+    return item == NULL || may_convert(storages, item);
 }
 
 /* For the other writes. A collection that is moved or copied may be converted under its new name.
@@ -330,7 +342,7 @@ static uint64_t estimate(const struct storages *storages, const struct forecast_
     for (size_t i = 0, keys = converts ? list_keys(queued, positions) : 0; i < keys; i++) {
         struct bytes key = key_at(queued, positions, i);
         const struct item *item = keyspace_physical(storages, queued->db, key);
-        if (is_packed(storages, item)) bytes += expanded_size(storages, item);
+        if (may_convert(storages, item)) bytes += expanded_size(storages, item);
     }
     return bytes;
 }

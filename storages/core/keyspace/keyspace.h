@@ -84,7 +84,8 @@ struct item_class {
     uint64_t (*logical_size)(const void *value);
     uint64_t (*effort)(const void *value);      /* elements: large ones are freed in pieces */
     struct extent (*extent)(const void *value); /* for the cost of COPY and DUMP: costs.h */
-    /* The table that finds an element by its hash, if there is one: for prefetches. NULL: never. */
+    /* The table that finds an element by its hash, if there is one: for prefetches. NULL: never.
+     * Whether a small set has one is node-local. */
     const struct table *(*elements)(const void *value);
     /* For types that are no tables but a row of blocks: block_view.h; NULL ends the view. */
     void (*view_blocks)(void *value, struct block_view *view);
@@ -196,6 +197,8 @@ struct item *keyspace_set_deadline(struct command_call *call, struct item *item,
 /* Says that the item's value has holes (table_remove_leaving_hole): its class's fill_holes is
  * called at the end of the atomic unit, a command or a MULTI group (SAFETY 25). */
 void keyspace_note_holes(struct command_call *call, struct item *item);
+/* The same for a type that counts the holes that the command has left. */
+void keyspace_note_new_holes(struct command_call *call, struct item *item, uint32_t count);
 
 /* Notes a change: `event` is the keyspace event's name ("hset"), one of events.c; `detail` a number
  * that the command computed (new size, new sum, hash of new bytes that are not its arguments: those

@@ -15,6 +15,7 @@ storages_sources += files(
   'renamed_commands.c',
   'restore_state.c',
   'scan_memory.c',
+  'sized_entries.c',
   'source_state.c',
   'watch_ring.c',
 )

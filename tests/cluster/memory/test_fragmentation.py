@@ -16,6 +16,8 @@ STATISTICS = ("active_defrag_hits", "active_defrag_misses", "active_defrag_key_h
 LOADS = {
     "strings": (lambda n: ["SET", n, VALUE], lambda n: ["DEL", n]),
     "hash": (lambda n: ["HSET", "key", n, VALUE], lambda n: ["HDEL", "key", n]),
+    "hash_in_slabs": (lambda n: ["HSET", "key", n, VALUE[:380]], lambda n: ["HDEL", "key", n]),
+    "packed_sets": (lambda n: ["SADD", n, *(f"{m:058}" for m in range(10))], lambda n: ["DEL", n]),
     "set": (lambda n: ["SADD", "key", f"{n}{VALUE}"], lambda n: ["SREM", "key", f"{n}{VALUE}"]),
     "set_in_slabs": (lambda n: ["SADD", "key", f"{n:0390}"], lambda n: ["SREM", "key", f"{n:0390}"]),
     "sorted_set": (lambda n: ["ZADD", "key", n, f"{n}{VALUE}"], lambda n: ["ZREM", "key", f"{n}{VALUE}"]),
@@ -56,6 +58,20 @@ def test_sparse_slabs_are_freed(cluster, load):
         digest = client.ask("DEBUG DIGEST")
         await_defragmented(client)
         expect(client.ask("DEBUG DIGEST"), digest, "the data")
+
+
+@pytest.mark.parametrize("command, most", [
+    (["SADD", "m" * 16], 88),
+    (["SADD", *(f"m{n:015}" for n in range(10))], 260),
+    (["SADD", *(f"m{n:015}" for n in range(100))], 2150),
+    (["SADD", 7], 76),
+    (["RPUSH", "m" * 16], 108),
+    (["ZADD", 1, "m" * 16], 104)])
+def test_small_keys_take_little_memory(cluster, command, most):
+    with Connection(cluster[0]) as client:
+        client.do(command[0], "k" * 16, *command[1:])
+        usage = client.do("MEMORY", "USAGE", "k" * 16)
+        check(usage <= most, f"MEMORY USAGE is {usage}")
 
 
 @pytest.mark.parametrize("size", [16, 130, 396, 1024, 1025])

@@ -381,6 +381,22 @@ def test_ample_memory():
         expect(transaction(client, [["SADD", key, "word"] for key in keys]), [1] * len(keys), "conversions")
 
 
+def test_packed_sets_that_become_tables():
+    """The logical size of a set does not show that its table takes five times the memory."""
+    with limited([200], "0") as members:
+        client = Connection(members[0])
+        keys = [f"set:{n}" for n in range(35000)]
+        client.do("SADD", keys[0], *(f"m{n:x}" for n in range(128)))
+        expect(set(pipeline(client, [["COPY", keys[0], key] for key in keys[1:]])), {1}, "the copies")
+        reply = transaction(client, [["SADD", key, "last"] for key in keys])
+        check(names_limit(reply), f"the transaction is refused: {str(reply)[:200]}")
+        expect(set(transaction(client, [["SADD", key, "m0"] for key in keys])), {0}, "one that converts none runs")
+        script = "for n = 1, ARGV[1] do redis.call('SADD', 'set:' .. n - 1, 'last') end return 1"
+        expect(client.do("EVAL", script, 0, 100), 1, "a script that converts a few")
+        reply = client.do("EVAL", script, 0, len(keys))
+        check("OOM" in str(reply), f"a script that converts all is stopped: {reply}")
+
+
 def test_without_maxmemory():
     with limited([200], "0") as members:
         client = Connection(members[0])

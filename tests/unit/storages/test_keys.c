@@ -718,8 +718,14 @@ Test(keys, a_small_record_is_one_block_of_64_bytes) {
     fixture_run(fixture, "SET 1234567890123456 12345678901234567890123456789012");
     const char *text = fixture_run(fixture, "MEMORY USAGE 1234567890123456");
     cr_expect_leq(atoi(text + 1), 64 + 18, "%s", text);
+    fixture_destroy(fixture);
+}
+
+/* On a fresh heap, because malloc may reuse a larger free block. */
+Test(keys, an_integer_record_is_one_block_of_40_bytes) {
+    struct fixture *fixture = fixture_create();
     fixture_run(fixture, "SET 6543210987654321 1234567890");
-    text = fixture_run(fixture, "MEMORY USAGE 6543210987654321");
+    const char *text = fixture_run(fixture, "MEMORY USAGE 6543210987654321");
     cr_expect_leq(atoi(text + 1), 40 + 18, "an integer: %s", text);
     fixture_destroy(fixture);
 }

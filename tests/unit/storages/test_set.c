@@ -1,10 +1,12 @@
-/* Sets: the two forms beside a plain model, and the commands' answers, taken from Redis 7.0.15. */
+/* Sets: their forms beside a plain model, and the commands' answers, taken from Redis 7.0.15. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/memory.h"
 #include "base/random.h"
+#include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/set/set.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
@@ -65,7 +67,7 @@ static int64_t random_member(struct random *random) {
 }
 
 static void random_step(struct set *set, struct model *model, struct random *random,
-                        int64_t integers_max) {
+                        const struct set_limits *limits) {
     char text[NUMBER_TEXT_MAX];
     int64_t number = random_member(random);
     struct bytes member = text_of(number, text);
@@ -73,25 +75,26 @@ static void random_step(struct set *set, struct model *model, struct random *ran
     bool present = at < model->count;
     cr_assert_eq(set_has(set, member), present);
     if (random_below(random, 3) > 0) {
-        cr_assert_eq(set_add(set, member, integers_max), !present);
+        cr_assert_eq(set_add(set, member, limits), !present);
         if (!present) model_add(model, number);
-        if (model->count > integers_max) model->sorted = false;
+        if (model->count > limits->integers_max) model->sorted = false;
     } else {
         cr_assert_eq(set_remove(set, member, false), present);
         if (present) model_remove(model, at);
     }
 }
 
-Test(set, agrees_with_a_model_in_both_forms) {
-    static const int64_t limits[] = {512, 60, 0};
-    for (uint64_t seed = 0; seed < 9; seed++) {
+Test(set, agrees_with_a_model_in_all_forms) {
+    static const struct set_limits limits[] = {
+        {512, 128, 64, 1}, {60, 0, 64, 2}, {0, 0, 64, 3}, {60, 200, 64, 4}, {0, 50, 64, 5}};
+    for (uint64_t seed = 0; seed < 10; seed++) {
         struct random random;
         random_init(&random, seed);
-        struct set *set = set_create(seed * 77);
+        struct set *set = set_create();
         struct model *model = memory_allocate_zeroed(sizeof(*model));
         model->sorted = true;
         for (int step = 0; step < 600; step++) {
-            random_step(set, model, &random, limits[seed % COUNT_OF(limits)]);
+            random_step(set, model, &random, &limits[seed % COUNT_OF(limits)]);
             if (step % 16 == 0) expect_same(set, model);
         }
         expect_same(set, model);
@@ -99,20 +102,23 @@ Test(set, agrees_with_a_model_in_both_forms) {
         expect_same(copy, model);
         cr_expect_eq(set_class.digest(copy), set_class.digest(set));
         cr_expect_gt(set_class.memory(set), 0);
+        bool is_table = set_class.elements(copy) != NULL;
+        cr_expect_eq(is_table,
+                     !model->sorted && limits[seed % COUNT_OF(limits)].packed_members_max < 200);
         uint64_t budget = 7, pieces = 1;
         for (; !set_class.destroy_some(copy, &budget); pieces++)
             budget = 7;
-        cr_expect_eq(pieces > 1, !model->sorted && model->count > 7);
+        cr_expect_eq(pieces > 1, is_table && model->count > 7);
         set_destroy(set);
         memory_release(model);
     }
 }
 
 Test(set, a_word_turns_integers_into_a_table_in_their_order) {
-    struct set *set = set_create(5);
+    struct set *set = set_create();
     static const char *const members[] = {"30", "-1", "7", "word", "5"};
     for (size_t i = 0; i < COUNT_OF(members); i++)
-        cr_expect(set_add(set, bytes_of_text(members[i]), 512));
+        cr_expect(set_add(set, bytes_of_text(members[i]), &(struct set_limits){512, 128, 64, 5}));
     static const char *const expected[] = {"-1", "7", "30", "word", "5"};
     for (uint32_t i = 0; i < COUNT_OF(expected); i++) {
         struct bytes member;
@@ -122,6 +128,47 @@ Test(set, a_word_turns_integers_into_a_table_in_their_order) {
     }
     cr_expect_not(set_is_integers(set));
     set_check(set);
+    set_destroy(set);
+}
+
+Test(set, stays_packed_up_to_its_limits) {
+    static const struct {
+        int64_t members_max, size_max;
+        int size, packed; /* of each member; how many of them are packed */
+    } cases[] = {
+        {128, 64, 64, 128},
+        {128, 64, 65, 0},
+        {0, 64, 4, 0},
+        {INT64_MAX, INT64_MAX, 4, 512},
+        {INT64_MAX, INT64_MAX, 255, 64},
+        {INT64_MAX, INT64_MAX, 256, 0},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct set_limits limits = {512, cases[i].members_max, cases[i].size_max, i};
+        struct set *set = set_create();
+        for (int n = 0; n <= cases[i].packed; n++) {
+            char member[300];
+            snprintf(member, sizeof(member), "m%0*d", cases[i].size - 1, n);
+            uint64_t expected = n > 0 && n == cases[i].packed ? set_class.logical_size(set) : 0;
+            cr_assert_eq(set_unpacking_bytes(set, bytes_of_text(member), &limits), expected);
+            cr_assert(set_add(set, bytes_of_text(member), &limits));
+            cr_assert_not(set_add(set, bytes_of_text(member), &limits));
+            cr_assert_eq(set_class.elements(set) == NULL, n < cases[i].packed, "case %zu: %d", i,
+                         n);
+        }
+        set_check(set);
+        set_destroy(set);
+    }
+}
+
+/* A full node does not refuse SREM, also in a transaction. */
+Test(set, holes_leave_a_set_packed) {
+    struct set *set = set_create();
+    struct set_limits limits = {512, 2, 64, 0};
+    cr_assert(set_add(set, BYTES("a"), &limits) && set_add(set, BYTES("b"), &limits));
+    cr_assert(set_remove(set, BYTES("a"), true) && set_add(set, BYTES("c"), &limits));
+    cr_expect(set_has_holes(set));
+    cr_expect_null(set_class.elements(set));
     set_destroy(set);
 }
 
@@ -576,5 +623,225 @@ Test(set, a_scan_meets_every_member_that_stays) {
         }
         cr_expect_gt(stayed, 20, "seed %lu: the scan had little to meet", seed);
         fixture_destroy(scanned.fixture);
+    }
+}
+
+/* --- the packed form is node-local ------------------------------------------------------------ */
+
+struct forms {
+    struct fixture *tables, *packed;
+    struct random random;
+    uint64_t members;      /* how many different ones the commands name */
+    uint32_t packed_holes; /* commands after which a packed set had holes */
+};
+
+static const struct set *set_of_key(struct fixture *fixture, const char *key) {
+    const struct item *item = keyspace_physical(fixture_storages(fixture), 0, bytes_of_text(key));
+    return item == NULL || item_type(item) != ITEM_SET ? NULL : item_value(item);
+}
+
+static void run_on_both_forms(struct forms *forms, const char *line) {
+    struct storages *tables = fixture_storages(forms->tables);
+    struct storages *packed = fixture_storages(forms->packed);
+    uint64_t work_ahead = work_done(tables) - work_done(packed);
+    const char *expected = fixture_run(forms->tables, line);
+    const char *answer = fixture_run(forms->packed, line);
+    cr_assert_str_eq(answer, expected, "%s: %s, not %s", line, answer, expected);
+    cr_assert_eq(work_done(tables) - work_done(packed), work_ahead, "the work of %s", line);
+    cr_assert_eq(packed->unit_holes, tables->unit_holes, "the holes of %s", line);
+    for (char key[] = "a"; key[0] <= 'c'; key[0]++) {
+        const struct set *one = set_of_key(forms->tables, key);
+        const struct set *other = set_of_key(forms->packed, key);
+        cr_assert_eq(one == NULL, other == NULL, "%s", line);
+        if (one == NULL) continue;
+        struct set_limits limits = set_limits_of(packed);
+        cr_assert_eq(set_unpacking_bytes(one, BYTES("new"), &limits),
+                     set_unpacking_bytes(other, BYTES("new"), &limits), "%s", line);
+        cr_assert(set_is_integers(one) || set_class.elements(one) != NULL);
+        cr_assert_eq(set_span(one), set_span(other), "%s", line);
+        cr_assert_eq(set_class.digest(one), set_class.digest(other), "%s", line);
+        cr_assert_eq(set_class.logical_size(one), set_class.logical_size(other), "%s", line);
+        forms->packed_holes += set_has_holes(other) && set_class.elements(other) == NULL;
+    }
+}
+
+/* Integers, the empty string, and strings of many sizes. A rare one is too long to be packed. */
+static void append_member(struct forms *forms, struct buffer *line) {
+    int number = (int)random_below(&forms->random, forms->members);
+    int width = random_below(&forms->random, 300) == 0 ? 260 : number % 40;
+    if (number == 1)
+        buffer_append_format(line, "''");
+    else
+        buffer_append_format(line, number % 3 == 0 ? "%.*d" : "m%.*d", number % 3 == 0 ? 1 : width,
+                             number);
+}
+
+/* K is a key, M a member, and N a small number. */
+static void run_random_command(struct forms *forms) {
+    static const char *const patterns[] = {
+        "sadd K M",
+        "sadd K M M",
+        "sadd K M M M M M M M M M M M M",
+        "sadd K N N N",
+        "srem K M",
+        "srem K M M M M",
+        "srem K M M M M",
+        "smove K K M",
+        "spop K",
+        "spop K N",
+        "srandmember K",
+        "srandmember K N",
+        "srandmember K -N",
+        "smembers K",
+        "smismember K M M",
+        "sscan K N count 3",
+        "sinter K K",
+        "sdiff K K",
+        "sunion K K",
+        "sintercard 2 K K",
+        "sinterstore K K K",
+        "sdiffstore K K K",
+        "sunionstore K K K",
+        "zinter 2 K K",
+        "sort K by nosort limit N N",
+        "copy K K replace",
+        "rename K K",
+        "dump K",
+        "object encoding K",
+    };
+    struct buffer line = {0};
+    for (const char *at = patterns[random_below(&forms->random, COUNT_OF(patterns))]; *at; at++) {
+        if (*at == 'K')
+            buffer_append_byte(&line, (char)('a' + random_below(&forms->random, 3)));
+        else if (*at == 'N')
+            buffer_append_format(&line, "%d", (int)random_below(&forms->random, 6));
+        else if (*at == 'M')
+            append_member(forms, &line);
+        else
+            buffer_append_byte(&line, *at);
+    }
+    buffer_append_byte(&line, 0);
+    run_on_both_forms(forms, line.data);
+    buffer_clear(&line);
+}
+
+static struct fixture *fixture_with_limit(long long limit) {
+    struct fixture *fixture = fixture_create();
+    fixture_format(fixture, "%%level %d", LEVEL_NEWEST);
+    const char *answer = fixture_format(
+        fixture, "RAFT SET set-max-listpack-entries %lld set-max-listpack-value %lld", limit,
+        limit < 64 ? 64 : limit);
+    cr_assert_str_eq(answer, "+OK");
+    return fixture;
+}
+
+Test(set, random_commands_cannot_tell_a_packed_set_from_a_table) {
+    static const long long limits[] = {6, 12, 128, INT64_MAX};
+    for (uint64_t seed = 0; seed < 2 * COUNT_OF(limits); seed++) {
+        struct forms forms = {.tables = fixture_with_limit(0),
+                              .packed = fixture_with_limit(limits[seed / 2]),
+                              .members = seed % 2 == 0 ? 16 : 50};
+        random_init(&forms.random, seed);
+        for (int unit = 0; unit < 60; unit++) {
+            char line[32];
+            snprintf(line, sizeof(line), "%%seed %d", unit);
+            run_on_both_forms(&forms, line);
+            if (unit % 2 == 1) run_on_both_forms(&forms, "%group");
+            for (int i = 0; i < (unit % 2 == 1 ? 40 : 4); i++)
+                run_random_command(&forms);
+            if (unit % 2 == 1) run_on_both_forms(&forms, "%end");
+        }
+        cr_expect_gt(forms.packed_holes, 0, "seed %lu", seed);
+        fixture_destroy(forms.tables);
+        fixture_destroy(forms.packed);
+    }
+}
+
+/* Few members come and go, so holes are often reused, and the set often outgrows its limit then. */
+Test(set, both_forms_fill_their_holes_alike) {
+    for (uint64_t seed = 0; seed < 2000; seed++) {
+        struct random random;
+        random_init(&random, seed);
+        struct set_limits limits[] = {{0, 0, 64, 1}, {0, 6 + (int64_t)(seed % 7), 64, seed}};
+        struct set *sets[] = {set_create(), set_create()};
+        for (int step = 1; step <= 60; step++) {
+            struct bytes member = bytes_of("abcdefghijkl", random_below(&random, 12));
+            bool adds = step < 8 || random_below(&random, 2) == 0, results[2];
+            for (int i = 0; i < 2; i++) {
+                results[i] =
+                    adds ? set_add(sets[i], member, &limits[i]) : set_remove(sets[i], member, true);
+                if (step % 20 == 0) set_class.fill_holes(sets[i]);
+            }
+            if (results[0] != results[1] || set_span(sets[0]) != set_span(sets[1]) ||
+                set_class.digest(sets[0]) != set_class.digest(sets[1]))
+                cr_assert_fail("seed %lu, step %d", seed, step);
+        }
+        cr_assert_eq(set_class.logical_size(sets[0]), set_class.logical_size(sets[1]));
+        set_destroy(sets[0]);
+        set_destroy(sets[1]);
+    }
+}
+
+/* SINTER has its own loop for integers. SDIFF of a difference finds the same members without it. */
+Test(set, integers_intersect_at_any_distance) {
+    static const int strides[][2] = {{1, 1}, {2, 3}, {1, 4}, {1, 5}, {1, 37}, {7, 3}};
+    for (size_t i = 0; i < COUNT_OF(strides); i++) {
+        struct fixture *fixture = fixture_create();
+        fixture_set_checks(fixture, false);
+        for (int n = -100; n < 100; n++) {
+            if (n % strides[i][0] == 0) fixture_format(fixture, "sadd a %d", n * 1000);
+            if (n % strides[i][1] == 0) fixture_format(fixture, "sadd b %d", (n + 30) * 1000);
+        }
+        fixture_run(fixture, "sdiffstore only_a a b");
+        char *expected = strdup(fixture_run(fixture, "sdiff a only_a"));
+        cr_expect_str_neq(expected, "[]");
+        cr_expect_str_eq(fixture_run(fixture, "sinter a b"), expected);
+        cr_expect_str_eq(fixture_run(fixture, "sinter b a b"), expected);
+        free(expected);
+        fixture_destroy(fixture);
+    }
+}
+
+/* The amounts of 0.23: 4 for each member of the smallest set, and 4 + log2 for each lookup. */
+Test(set, intersecting_integers_counts_the_work_of_lookups) {
+    struct fixture *fixture = fixture_create();
+    fixture_run(fixture, "sadd a 1 2 3 4 5");
+    fixture_run(fixture, "sadd b 2 4 6");
+    uint64_t before = work_done(fixture_storages(fixture));
+    cr_expect_str_eq(fixture_run(fixture, "sinter a b"), "[\"2\", \"4\"]");
+    cr_expect_eq(work_done(fixture_storages(fixture)) - before, 3 * 4 + 3 * 7 + 2 * 6);
+    fixture_destroy(fixture);
+}
+
+Test(set, outgrowing_the_packed_form_is_charged_from_its_level_on) {
+    enum { MEMBER = 32 + 1, TABLE = 256 + 2 * MEMBER };
+    static const struct {
+        const char *line;
+        int64_t growth, charge;
+    } cases[] = {
+        {"sadd s a", 0, 0},
+        {"sadd s c", MEMBER, TABLE},
+        {"sadd s d", MEMBER, 0},
+        {"smove s t c", 0, TABLE},
+        {"sadd short long", MEMBER + 3, TABLE - MEMBER},
+        {"sadd long longer", MEMBER + 5, 0},
+    };
+    for (int level = LEVEL_OF_PACKED_SETS - 1; level <= LEVEL_OF_PACKED_SETS; level++) {
+        struct fixture *fixture = fixture_create();
+        fixture_format(fixture, "%%level %d", level);
+        fixture_run(fixture, "RAFT SET set-max-listpack-entries 2 set-max-listpack-value 3");
+        static const char *const lines[] = {"sadd s a b", "sadd t a b", "sadd short a",
+                                            "sadd long long"};
+        for (size_t i = 0; i < COUNT_OF(lines); i++)
+            fixture_run(fixture, lines[i]);
+        fixture_run(fixture, "%room 100000");
+        for (size_t i = 0; i < COUNT_OF(cases); i++) {
+            int64_t before = fixture_storages(fixture)->meter.growth;
+            fixture_run(fixture, cases[i].line);
+            int64_t charge = level == LEVEL_OF_PACKED_SETS ? cases[i].charge : 0;
+            cr_expect_eq(fixture_storages(fixture)->meter.growth - before, cases[i].growth + charge,
+                         "%s at level %d", cases[i].line, level);
+        }
+        fixture_destroy(fixture);
     }
 }

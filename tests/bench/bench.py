@@ -8,7 +8,9 @@ keys, the sum of the counters, the length of the list, and equal digests on all 
 without persistence; Hamok as built and shipped, so it syncs before it replies.
 """
 import argparse
+import json
 import os
+import pathlib
 import platform
 import re
 import shutil
@@ -18,13 +20,13 @@ import time
 
 sys.path.insert(1, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
+import broad
 import cloud
 import cluster_mode
 import consensus
 import contenders
 import discovery
 import encrypted
-import families
 import following
 import fragmentation
 import growth
@@ -32,9 +34,7 @@ import instructions
 import latency
 import limited
 import manual
-import memory
 import modules
-import newer
 import operations
 import peers
 import replicated
@@ -47,7 +47,6 @@ import sharding
 import stalls
 import standalone
 import streaming
-import string_memory
 import vectors
 import waiting
 import witness
@@ -254,13 +253,10 @@ PARTS = {
     "latency": latency.measure_latency,
     "io-threads": peers.measure_io_threads,
     "throughput": measure_throughput,
-    "families": families.measure_families,
-    "newer": newer.measure_newer,
+    "broad": broad.measure_broad,
     "modules": modules.measure_modules,
     "search": search.measure_search,
     "vectors": vectors.measure_vectors,
-    "memory": memory.measure_memory,
-    "string-memory": string_memory.measure_string_memory,
     "fragmentation": fragmentation.measure_fragmentation,
     "instructions": instructions.measure_instructions,
     "growth": growth.measure_growth,
@@ -289,7 +285,7 @@ PARTS = {
 # The options that a part cannot run without. By default, such a part runs only if they are given.
 NEEDS = {"peers": ["--redis-8", "--valkey"], "etcd": ["--etcd"], "latency": ["--redis-8", "--valkey", "--etcd"],
          "workloads": ["--redis-8", "--valkey"], "vectors": ["--redis-8"], "fragmentation": ["--redis-8"],
-         "cloud": ["--valkey"], "everysec": ["--redis-8"]}
+         "cloud": ["--valkey"], "everysec": ["--redis-8"], "broad": ["--redis-8", "--valkey"]}
 
 
 class Report:
@@ -339,14 +335,27 @@ class Report:
         return intro + "\n" + "\n".join(self.parts) + voids
 
 
+def build_name(server):
+    """How the server was optimized, if it is in its build directory."""
+    path = pathlib.Path(server).resolve().parent / "../../meson-info/intro-buildoptions.json"
+    if not path.exists():
+        return "unknown build"
+    values = {row["name"]: row["value"] for row in json.loads(path.read_text(encoding="utf-8"))}
+    if values["b_pgo"] == "use":
+        return "PGO build"
+    has_lto = values["lto"] and values["optimization"] == "3" and not values["tests"]  # as in meson.build
+    return "LTO build" if has_lto else "development build"
+
+
 def machine(options):
     with open("/proc/cpuinfo", encoding="utf-8") as file:
         model = next((line.split(":")[1].strip() for line in file if "model name" in line), "?")
     output = subprocess.run([options.server, "--version"], capture_output=True, text=True, check=True).stdout
     version = re.search(r"\d+\.\d+\.\d+", output).group()
     disk = subprocess.run(["df", "--output=fstype", servers.DISK], capture_output=True, text=True)
-    return (f"Hamok {version}, measured on {time.strftime('%Y-%m-%d')} on {os.cpu_count()} cores of {model}, "
-            f"Linux {'.'.join(platform.release().split('.')[:2])}, {disk.stdout.split()[-1]}")
+    return (f"Hamok {version} ({build_name(options.server)}), measured on {time.strftime('%Y-%m-%d')} "
+            f"on {os.cpu_count()} cores of {model}, Linux {'.'.join(platform.release().split('.')[:2])}, "
+            f"{disk.stdout.split()[-1]}")
 
 
 def choices(allowed, convert=str):
@@ -369,8 +378,8 @@ def positive(convert):
 
 def check_parts(parser, options):
     """Refuses at the start what would otherwise fail after minutes of measuring."""
-    paths = {"--redis-8": options.redis_8, "--valkey": options.valkey, "--etcd": options.etcd,
-             "--beside": options.beside}
+    paths = {"--server": options.server, "--redis-8": options.redis_8, "--valkey": options.valkey,
+             "--etcd": options.etcd, "--beside": options.beside}
     for option, path in paths.items():
         if path is not None and shutil.which(path) is None:
             parser.error(f"{option}: {path} is not an executable file")
@@ -409,13 +418,15 @@ def parse_options(arguments):
     parser.add_argument("--beside", metavar="SERVER",
                         help="throughput: another build of hamok-server in Redis's place; "
                              "workloads, workloads-iops, bulk-load, after-load, write-cache, slow-script, disk-space, "
-                             "everysec, memory, search, instructions: one to compare with")
+                             "everysec, search, instructions: one to compare with")
+    parser.add_argument("--server",
+                        help="measure this hamok-server, and build only the load generators (default: build-lto's)")
     parser.add_argument("--redis-8", metavar="SERVER", help="the path of Redis 8's server")
     parser.add_argument("--valkey", metavar="SERVER", help="the path of Valkey 9's server")
     parser.add_argument("--etcd", metavar="SERVER", help="the path of etcd 3.4 or later")
     parser.add_argument("--run-seconds", type=positive(float), default=1.0,
                         help="workloads, workloads-iops, witness, peers, etcd, io-threads, standalone, everysec: the "
-                             "length of one run; it also scales cloud, after-load, write-cache and disk-space")
+                             "length of one run; it also scales broad, cloud, after-load, write-cache and disk-space")
     parser.add_argument("--keys", type=positive(int), default=KEYS,
                         help="peers, etcd, latency, io-threads, shards, migration, backup, standalone, everysec, "
                              "after-load, write-cache: the number of keys; bulk-load: a third of it")
@@ -426,7 +437,7 @@ def parse_options(arguments):
     parser.add_argument("--rate", type=positive(int), default=1000,
                         help="latency, migration: reads per second, and as many writes")
     parser.add_argument("--cases", metavar="REGEX", type=re.compile, default="",
-                        help="newer, modules, search, workloads, workloads-iops, memory, fragmentation: only the cases "
+                        help="broad, modules, search, workloads, workloads-iops, fragmentation: only the cases "
                              "whose names match, e.g. '^X'")
     parser.add_argument("--documents", type=positive(int), default=search.DOCUMENTS,
                         help="search, vectors: the most documents, a multiple of 10. The cases of search: "
@@ -449,7 +460,6 @@ def parse_options(arguments):
                         help="write the tables and the charts into docs/reference and the README")
     parser.epilog = "The data is kept in the system's directory for temporary files, or in " \
                     "$BENCH_DIRECTORY: it should be on a real disk."
-    parser.add_argument("--server", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--mix", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--load", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--delay", required=True, help=argparse.SUPPRESS)

@@ -18,7 +18,7 @@ STEPS = [
     ("GET", ("GET",), b"$32\r\n" + VALUE + b"\r\n"),
     ("DEL", ("DEL",), b":1\r\n"),
 ]
-# As in string_memory.CASES. The first has the smallest keys, for which the index weighs most.
+# Cases of string_memory.py. The first has the smallest keys, for which the index weighs most.
 MEMORY_CASES = [(1_000_000, 10, string_memory.INTEGER), (1_000_000, 16, 32)]
 
 
@@ -60,7 +60,7 @@ def measure_cpu(options, report, off, on):
 def measure_memory(report, off, on):
     rows = []
     for case in MEMORY_CASES:
-        without, within = string_memory.bytes_per_string([off.start, on.start], case, False)
+        without, within = string_memory.bytes_per_string([off.start, on.start], case)
         ratio = within / without
         rows.append([*string_memory.case_texts(case), f"{without:.1f}", f"{within:.1f}", f"{ratio:.2f}"])
         print("cluster-mode: " + "  ".join(rows[-1]), flush=True)
@@ -97,7 +97,7 @@ def measure_slot_index(options, report):
     cluster = servers.start_hamok(options.server, 3, options.directive)
     try:
         leader = cluster.leader()
-        string_memory.load([leader], case, False)
+        string_memory.load([leader], case)
         for node in cluster.nodes:
             cluster.await_true(lambda node=node: not string_memory.is_saving(node), 600, "a snapshot does not end")
         term = int(leader.info("raft")["raft_current_term"])

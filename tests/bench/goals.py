@@ -19,7 +19,6 @@ DURING_SNAPSHOT = Goal("Write p90 on a device with a write cache, against idle",
 SLOW_SCRIPT = Goal("Time of a slow script, against one node", 1.2)
 EVERYSEC = Goal("Throughput with everysec, against Redis", 1.0, is_minimum=True)
 LEADER_CPU = Goal("CPU time of the leader of 2 + 1, against a Redis primary", 0.9)
-SET_MEMORY = Goal("Memory, against Redis", 1.0)
 DISK_SPACE = Goal("Peak disk space of a node, MB", 300)
 RESTORE = Goal("Time of a restore, against an import at start-up", 2)
 THROUGHPUT = Goal("Throughput, against the other build", 1.0, is_minimum=True)

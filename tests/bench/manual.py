@@ -11,7 +11,8 @@ CHART, RECALL_CHART = PAGE.with_name("throughput.svg"), PAGE.with_name("vectors.
 # Parts that format their blocks themselves, with Report.block().
 OWN_BLOCKS = {"workloads": ["workloads", "workloads-leader", "workloads-cpu"], "cloud": ["cloud", "cloud-devices"],
               "witness": ["witness", "witness-cluster"], "standalone": ["standalone", "standalone-pipelines"],
-              **{part: [part] for part in ("peers", "etcd", "latency", "restart", "memory", "vectors", "shards",
+              "broad": ["broad", "broad-memory"],
+              **{part: [part] for part in ("peers", "etcd", "latency", "restart", "vectors", "shards",
                                            "migration", "after-load", "write-cache", "slow-script", "disk-space",
                                            "everysec", "restore")}}
 README_BLOCKS = {"workloads": "workloads-summary"}
@@ -21,7 +22,6 @@ COLUMNS = {
     "failover": ["Failovers", "Median", "Fastest", "Slowest"],
     "transfer": ["Cause", "Median ms", "Longest ms"],
     "snapshot": ["Nodes", "Command", "Normally, ms", "During the snapshot, ms", "Ratio"],
-    "string-memory": ["Keys", "Key bytes", "Value bytes", "Redis 8.8", "Valkey 9.1", "Hamok", "Ratio to Valkey"],
     "modules": ["Case", "Baseline", "Measured", "Ratio"],
     "search": ["Case", "Baseline", "Measured", "Ratio"],
 }

@@ -5,7 +5,10 @@
  * An error reply ends it with status 1. Kinds, and what counts as a request:
  *   mix    reads and writes of random keys on the same connections, four GETs to one SET
  *   watch  WATCH, GET, and then MULTI, SET and EXEC together: a counter's cycle without its retries
- *   hand   clients in pairs: one waits in BLPOP, the other pushes when the last element has come */
+ *   hand   clients in pairs: one waits in BLPOP, the other pushes when the last element has come
+ *   repeat the commands on standard input, in RESP. Twelve # become the request's random number
+ *          below KEYS, and each twelve @ another one
+ *   fill   the same, but the requests' numbers count up from 0 */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <hiredis/hiredis.h>
@@ -21,7 +24,7 @@
 #include "base/number.h"
 #include "base/random.h"
 
-enum { GET_PERCENT = 80, EVENTS_MAX = 256, READ_SIZE = 64 * 1024 };
+enum { GET_PERCENT = 80, EVENTS_MAX = 256, READ_SIZE = 64 * 1024, DIGITS = 12 };
 
 struct connection;
 
@@ -35,6 +38,10 @@ struct load {
     uint64_t issued, finished;
     struct random random;
     struct buffer value;
+    struct buffer request; /* of `repeat` and `fill` */
+    struct buffer places;  /* the offsets of its numbers, as size_t */
+    uint64_t commands;     /* in it */
+    bool counts_up;
     struct connection *connections;
     int epoll;
 };
@@ -200,14 +207,59 @@ static void hand_answered(struct load *load, struct connection *connection, uint
     if (taker->rounds == giver->rounds) issue(load, giver);
 }
 
+/* --- repeat and fill ------------------------------------------------------------------------- */
+
+static void read_request(struct load *load) {
+    struct buffer *request = &load->request;
+    ssize_t size;
+    while ((size = read(STDIN_FILENO, buffer_reserve(request, READ_SIZE), READ_SIZE)) > 0)
+        request->size += (size_t)size;
+    if (size < 0) fail("read");
+    for (size_t at = 0; at + DIGITS <= request->size; at++) {
+        if (request->data[at] != '#' && request->data[at] != '@') continue;
+        buffer_append(&load->places, &at, sizeof(at));
+        at += DIGITS - 1;
+    }
+    redisReader *reader = redisReaderCreateWithFunctions(NULL);
+    CHECK(redisReaderFeed(reader, (const char *)request->data, request->size) == REDIS_OK);
+    void *command;
+    while (redisReaderGetReply(reader, &command) == REDIS_OK && command != NULL)
+        load->commands += 1;
+    redisReaderFree(reader);
+    CHECK(load->commands > 0);
+}
+
+static void append_request(struct load *load, struct buffer *output) {
+    uint64_t own = load->counts_up ? load->issued : random_below(&load->random, load->keys);
+    buffer_append_bytes(output, buffer_bytes(&load->request));
+    char *request = (char *)output->data + output->size - load->request.size;
+    for (size_t i = 0; i < load->places.size / sizeof(size_t); i++) {
+        char *digits = request + ((const size_t *)load->places.data)[i];
+        uint64_t number = *digits == '#' ? own : random_below(&load->random, load->keys);
+        for (int at = DIGITS - 1; at >= 0; at--, number /= 10)
+            digits[at] = (char)('0' + number % 10);
+    }
+}
+
+static uint64_t append_repeat(struct load *load, struct connection *connection) {
+    uint64_t count = 0;
+    for (; count < load->pipeline && load->issued < load->requests; count++, load->issued++)
+        append_request(load, &connection->output);
+    return count * load->commands;
+}
+
+static void repeat_answered(struct load *load, struct connection *connection, uint64_t replies) {
+    mix_answered(load, connection, replies / load->commands);
+}
+
 static const struct {
     const char *name;
     uint64_t (*append)(struct load *load, struct connection *connection);
     void (*answered)(struct load *load, struct connection *connection, uint64_t replies);
 } kinds[] = {
-    {"mix", append_mix, mix_answered},
-    {"watch", append_watch, watch_answered},
-    {"hand", append_hand, hand_answered},
+    {"mix", append_mix, mix_answered},        {"watch", append_watch, watch_answered},
+    {"hand", append_hand, hand_answered},     {"repeat", append_repeat, repeat_answered},
+    {"fill", append_repeat, repeat_answered},
 };
 
 /* --- a run ----------------------------------------------------------------------------------- */
@@ -272,10 +324,13 @@ int main(int argument_count, char **arguments) {
                         .value_size = number_argument(arguments[7]),
                         .epoll = epoll_create1(EPOLL_CLOEXEC)};
     choose_kind(&load, arguments[1]);
-    random_init(&load.random, 1);
+    load.counts_up = strcmp(arguments[1], "fill") == 0;
+    if (load.append == append_repeat) read_request(&load);
+    /* With the same numbers, a second run would find the keys that it is meant to create. */
+    random_init(&load.random, (uint64_t)getpid());
     memset(buffer_reserve(&load.value, load.value_size), 'x', load.value_size);
     load.value.size = load.value_size;
-    load.clients += load.clients % 2;
+    if (load.append == append_hand) load.clients += load.clients % 2;
     load.connections = calloc(load.clients, sizeof(*load.connections));
     CHECK(load.connections != NULL);
     for (uint64_t i = 0; i < load.clients; i++)
@@ -292,6 +347,8 @@ int main(int argument_count, char **arguments) {
     }
     free(load.connections);
     buffer_clear(&load.value);
+    buffer_clear(&load.request);
+    buffer_clear(&load.places);
     close(load.epoll);
     return 0;
 }

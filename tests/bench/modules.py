@@ -6,8 +6,7 @@ import json
 import random
 import time
 
-import families
-import newer
+import repeating
 import servers
 from figures import FAILURES, Summary, expect
 
@@ -87,7 +86,7 @@ def filter_cases():
 
     def load_filter(connection):
         connection.call("BF.RESERVE", "seen", 0.01, 1_000_000)
-        connection.call("EVAL", newer.REPEAT, 0, 500_000, "BF.ADD", "seen", "item:#")
+        connection.call("EVAL", repeating.REPEAT, 0, 500_000, "BF.ADD", "seen", "item:#")
 
     yield Case("BF.ADD, against SET", Side(strings, ["SET", KEY, value]),
                Side(load_filter, ["BF.ADD", "seen", "item:#"], 1_000_000))
@@ -138,7 +137,7 @@ def cpu_us(cluster, side, requests):
     reload(cluster, side.load)
     command = [word.replace("#", "__rand_int__") for word in side.command]
     misses = cluster.nodes[0].info("stats")["keyspace_misses"]
-    _, cpu = families.run_benchmark(cluster, command, requests, side.numbers)
+    cpu = repeating.cpu_us(cluster, command, requests, side.numbers)
     expect("keyspace_misses", cluster.nodes[0].info("stats")["keyspace_misses"], misses)
     return cpu
 
@@ -240,5 +239,5 @@ def measure_modules(options, report):
                 report.void(f"modules, {case.name}: {error!r}")
     finally:
         cluster.stop()
-    report.table(f"JSON, filters, sketches and time series, P = {families.PIPELINE}, one node",
+    report.table(f"JSON, filters, sketches and time series, P = {repeating.PIPELINE}, one node",
                  ["case", "baseline", "measured", "ratio"], rows)

@@ -7,15 +7,15 @@ import random
 import struct
 import time
 
-import families
 import modules
 import operations
+import repeating
 import servers
 from figures import FAILURES, Summary, expect
 
 DOCUMENTS = 100_000
 SMALL = 100_000  # also the most documents that are written per run, or that have a vector
-BATCH = families.CLIENTS * families.PIPELINE
+BATCH = repeating.CLIENTS * repeating.PIPELINE
 RESULTS = 10
 QUERIES = 32_000
 WORDS, VOCABULARY = 100, 50_000
@@ -130,7 +130,7 @@ def write_rows(options):
 # --- queries, memory and restarts ----------------------------------------------------------------
 
 def command_us(cluster, command, numbers):
-    return families.run_benchmark(cluster, command.split(), QUERIES, numbers)[1]
+    return repeating.cpu_us(cluster, command.split(), QUERIES, numbers)
 
 
 def tag_query_row(options, cluster, count):

@@ -34,6 +34,13 @@ if (get_option('lto') and get_option('optimization') == '3' and not get_option('
     '-fno-omit-frame-pointer', language: 'c')
   without_lto = ['-fno-lto']
 endif
+if get_option('b_pgo') != 'off'
+  # For scripts/build-pgo. By default, GCC would optimize for size all that the training reaches rarely or never.
+  pgo_arguments = ['-fprofile-partial-training', '--param=hot-bb-count-ws-permille=999',
+    '--param=hot-bb-count-fraction=100000', '-fno-semantic-interposition']
+  add_project_arguments(pgo_arguments, language: 'c')
+  add_project_link_arguments(pgo_arguments, language: 'c')
+endif
 if get_option('b_sanitize') != 'none'
   add_project_arguments('-fno-sanitize-recover=all', language: 'c')
 endif

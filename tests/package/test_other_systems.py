@@ -91,7 +91,7 @@ def test_plain_meson_with_another_lua(directory):
 def test_warnings(tmp_path):
     """The real scripts, in a project whose server exits at once."""
     (tmp_path / "scripts").mkdir()
-    for name in ("build", "check-system", "run"):
+    for name in ("build", "check-system", "run", "show-progress"):
         shutil.copy(build.ROOT / "scripts" / name, tmp_path / "scripts")
     (tmp_path / "scripts/install").symlink_to(shutil.which("true"))
     shutil.copy(build.ROOT / "meson_options.txt", tmp_path)

@@ -204,7 +204,7 @@ SETS = [
 SORTED_SETS = [
     *sized("ZADD", "ZADD key @ m:#", ZADD, (10, 100, NUMBERS), may_be_empty=True),
     *sized("ZADD and ZREM", "ZADD key # new:#; ZREM key new:#", ZADD),
-    *sized("ZADD and ZPOPMIN", "ZADD key -1 new:@@; ZPOPMIN key", ZADD),
+    *sized("ZADD and ZPOPMIN", "ZADD key -1 new:#; ZPOPMIN key", ZADD),
     *sized("ZADD and ZREMRANGEBYSCORE", "ZADD key -1 new:#; ZREMRANGEBYSCORE key -inf -1", ZADD),
     *sized("ZINCRBY", "ZINCRBY key 1 m:#", ZADD),
     *sized("ZSCORE", "ZSCORE key m:#", ZADD),
@@ -257,7 +257,7 @@ SEVEN = numbered("key:{}", 7)
 PLACES = tuple((1, "GEOADD key " + " ".join(f"{12.5 + x * 0.03:.2f} {36.7 + y * 0.015:.3f} p:{100 * y + x:012d}"
                                             for x in range(100))) for y in range(100))
 OTHER_TYPES = [
-    Case("SETBIT", "SETBIT a 1000 1", bitmaps(1024), may_be_empty=True),
+    Case("SETBIT to 1 and 0", "SETBIT a 1000 1; SETBIT a 1000 0", bitmaps(1024)),
     Case("GETBIT", "GETBIT a 1", bitmaps(1024)),
     Case("BITFIELD", "BITFIELD a INCRBY u8 800 1 GET u16 16", bitmaps(1024)),
     *(Case(f"{name}, {size}", request, bitmaps(count), load)
@@ -269,7 +269,7 @@ OTHER_TYPES = [
                                   ("PFADD and PFCOUNT", "PFADD key:0 #; PFCOUNT key:0", HEAVY),
                                   ("PFCOUNT of 7 keys", f"PFCOUNT {SEVEN}", HEAVY),
                                   ("PFMERGE of 7 keys", f"PFMERGE result {SEVEN}", HEAVY))),
-    Case("GEOADD", "GEOADD key 13.@1 38.11 p:#", PLACES, may_be_empty=True),
+    Case("GEOADD and ZREM", "GEOADD key 13.36 38.11 new:#; ZREM key new:#", PLACES),
     Case("GEOPOS", "GEOPOS key p:#", PLACES),
     Case("GEODIST", "GEODIST key p:# p:@", PLACES),
     Case("GEOSEARCH", "GEOSEARCH key FROMLONLAT 14 37.5 BYRADIUS 10 km ASC", PLACES, HEAVY),

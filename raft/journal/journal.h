@@ -60,6 +60,9 @@ struct journal_config {
     /* Up to this index, the recovery verifies large entries and returns stubs (entry.h). */
     uint64_t stubs_up_to;
     bool asks_for_memory; /* before it assembles a large entry: journal_demand() */
+    /* For a single node without files. The journal starts READY, makes no disk request, and counts
+     * everything as persisted at once. Nothing is ever synced, and nothing can be fetched. */
+    bool stores_nothing;
 };
 
 enum journal_state {

@@ -32,7 +32,10 @@ struct journal *journal_create(const struct journal_config *config) {
     log_shape_init(&journal->shape, config->base_hash);
     journal->start.hash = config->base_hash;
     journal->origin = 1;
-    recovery_start(journal);
+    if (config->stores_nothing)
+        journal->state = JOURNAL_READY;
+    else
+        recovery_start(journal);
     return journal;
 }
 
@@ -95,6 +98,7 @@ const struct disk_request *journal_take(struct journal_request *request) {
 }
 
 const struct disk_request *journal_next_request(struct journal *journal) {
+    if (journal->config.stores_nothing) return NULL;
     if (journal->state != JOURNAL_RECOVERING && journal->state != JOURNAL_READY) return NULL;
     const struct disk_request *request = journal_take(&journal->vote.request);
     if (request == NULL) request = writer_next_request(journal);
@@ -297,7 +301,7 @@ void journal_check(const struct journal *journal) {
     CHECK(writer->persisted <= writer->persist_last);
     CHECK(journal->vote.version_durable <= journal->vote.version_open);
     CHECK(journal->vote.version_open <= journal->vote.version);
-    if (journal->state != JOURNAL_READY) return;
+    if (journal->state != JOURNAL_READY || journal->config.stores_nothing) return;
     CHECK(writer->written_number < writer->number);
     CHECK(writer->segment < journal->segment_count);
     CHECK(writer->offset <= journal->segments[writer->segment].size);

@@ -386,6 +386,10 @@ void journal_persist(struct journal *journal, const struct raft_persist *persist
     CHECK(persist->number > writer->persist_last);
     writer->persist_last = persist->number;
     writer->rest_us = UINT64_MAX;
+    if (journal->config.stores_nothing) {
+        writer->persisted = persist->number;
+        return;
+    }
 
     if (persist->has_hard_state) set_vote(journal, &persist->hard_state, false);
     uint64_t ordinal_before = writer->ordinal;
@@ -439,7 +443,7 @@ uint64_t journal_appends_done(const struct journal *journal) {
 }
 
 void journal_commit(struct journal *journal, uint64_t commit_index) {
-    if (commit_index <= journal->commit_index) return;
+    if (commit_index <= journal->commit_index || journal->config.stores_nothing) return;
     CHECK(commit_index <= journal_last_index(journal));
     journal->commit_index = commit_index;
     log_shape_commit(&journal->shape, commit_index);
@@ -718,6 +722,7 @@ uint64_t writer_deadline_us(const struct journal *journal) {
 }
 
 void journal_close(struct journal *journal) {
+    if (journal->config.stores_nothing) journal->state = JOURNAL_CLOSED;
     if (journal->state != JOURNAL_READY || journal->writer.is_closing) return;
     struct journal_writer *writer = &journal->writer;
     writer->is_closing = true;

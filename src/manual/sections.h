@@ -452,11 +452,14 @@
         "The maximum length of a member of a sorted set in the compact encoding.")                 \
     SECTION("Persistence and log compaction")                                                      \
     DIRECTIVE(APPENDONLY,                                                                          \
-        "The Raft log is always enabled. An explicit yes makes appendfsync take effect.")          \
+        "An explicit yes makes appendfsync take effect. Only raft-log disables the Raft log.")     \
     DIRECTIVE(APPENDFSYNC,                                                                         \
         "When writes are synced to disk. It applies only to a single node that was started with "  \
         "an explicit appendonly yes. Otherwise every write is synced before its reply. INFO's "    \
         "aof_fsync_policy shows which is the case.")                                               \
+    DIRECTIVE(RAFT_LOG,                                                                            \
+        "If no, a single node keeps its data only in memory. It writes no file unless it is "      \
+        "asked to save, and loads the dump at start-up.")                                          \
     DIRECTIVE(RAFT_FSYNC,                                                                          \
         "If no, replies wait for no sync. A power failure then loses acknowledged writes, and "    \
         "the node must be replaced as if its disk were empty.")                                    \

@@ -73,6 +73,7 @@ static void begin_recovery(struct replica *replica) {
     replica->state = REPLICA_RECOVERING;
     replica_set_applied(replica, (struct raft_position){.hash = replica->config.raft.base_hash});
     replica_snapshots_open(replica);
+    replica->more_recovered = replica->config.is_memory_only; /* No read of a log will end it. */
 }
 
 static bool receives_snapshot(const struct replica *replica) {
@@ -185,6 +186,12 @@ void replica_found(struct replica *replica, const struct replica_config *config)
     replica->config.marker_running = config->marker_running;
     replica->config.foreign_script_index = config->foreign_script_index;
     replica->config.sync_shared = config->sync_shared;
+    if (config->initial_state != NULL) {
+        storages_destroy(replica->storages);
+        replica_set_storages(replica, config->initial_state);
+        replica_lose_tracked(replica);
+        replica_note_users(replica);
+    }
     journal_destroy(replica->journal); /* It was asked for nothing. */
     replica_create_journal(replica);
     begin_recovery(replica);

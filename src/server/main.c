@@ -20,6 +20,7 @@
 #include "src/server/control/cluster_directives.h"
 #include "src/server/control/control.h"
 #include "src/server/control/witness.h"
+#include "src/server/disk/own_files.h"
 #include "src/server/export/check_dump.h"
 #include "src/server/export/convert_dump.h"
 #include "src/server/export/export.h"
@@ -32,6 +33,7 @@
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/system_memory.h"
 #include "src/server/os/version.h"
+#include "src/server/persistence/memory_only.h"
 #include "src/server/server.h"
 #include "storages/core/keyspace/compatibility.h"
 
@@ -111,13 +113,16 @@ static const char *refused_option(const char *option) {
  */
 static bool enter_directory(struct server *server, bool *is_created, struct buffer *error) {
     const char *dir = CONFIG_STRING(&server->config, DIR);
-    *is_created = mkdir(dir, 0755) == 0;
-    bool done = (*is_created || errno == EEXIST) && chdir(dir) == 0;
-    if (!done || access(".", W_OK | X_OK) != 0) {
-        buffer_append_format(
-            error, "can't use the data directory '%s': %s, or choose another --dir", dir,
-            file_error(done ? "." : dir, "make sure that it exists and is writable by this user")
-                .text);
+    bool writes = !config_is_memory_only(&server->config);
+    *is_created = writes && mkdir(dir, 0755) == 0;
+    bool done = (!writes || *is_created || errno == EEXIST) && chdir(dir) == 0;
+    if (!done || (writes && access(".", W_OK | X_OK) != 0)) {
+        const char *remedy = writes ? "make sure that it exists and is writable by this user"
+                                    : "make sure that it exists";
+        buffer_append_format(error,
+                             "can't use the data directory '%s': %s, or choose another --dir", dir,
+                             file_error(done ? "." : dir, remedy).text);
+        if (writes && !own_files_have_node()) buffer_append_format(error, MEMORY_ONLY_HINT);
         return false;
     }
     if (getcwd(server->directory, sizeof(server->directory)) == NULL)
@@ -226,6 +231,7 @@ static void log_directives_without_effect(const struct server *server) {
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "databases is limited to %lld: SELECT of a higher index returns an error",
                  (long long)CONFIG_NUMBER(config, DATABASES));
+    if (config_is_memory_only(config)) return;
     if (CONFIG_IS_GIVEN(config, APPENDONLY) && !CONFIG_IS_ON(config, APPENDONLY))
         log_line(&server->log, LOG_LEVEL_NOTICE, "Without effect: appendonly no (%s)",
                  CONFIG_NOTE_LOG);
@@ -257,13 +263,16 @@ static void log_banner(const struct server *server) {
     log_line(&server->log, LOG_LEVEL_NOTICE,
              "Hamok %s (Redis %s commands), PID: %d, port %lld, data in %s, config file: %s",
              HAMOK_VERSION, REDIS_VERSION, (int)getpid(),
-             (long long)config_own_port(&server->config), server->directory, path);
+             (long long)config_own_port(&server->config),
+             config_is_memory_only(&server->config) ? "memory" : server->directory, path);
 }
 
 /* Redis refuses a missing directory, and writes dumps by default. */
 static void log_files(const struct server *server, bool is_created) {
     const struct config *config = &server->config;
     const char *dump = CONFIG_STRING(config, DBFILENAME);
+    memory_only_log(server);
+    if (config_is_memory_only(config)) return;
     if (is_created && !server->only_checks)
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "Created the data directory %s. If this node should have its old data, stop it "
@@ -307,9 +316,9 @@ static bool load_config(struct server *server, int count, char **arguments, stru
     user_validator_destroy(&validator);
     config_hide_secrets(count, arguments);
     config_apply_role(config);
-    bool is_valid = is_loaded && check_port(config, error) && check_timing(config, error) &&
-                    check_disk_timeout(config, error) && witness_check_config(config, error) &&
-                    cluster_directives_check(config, error);
+    bool is_valid = is_loaded && memory_only_select(config, error) && check_port(config, error) &&
+                    check_timing(config, error) && check_disk_timeout(config, error) &&
+                    witness_check_config(config, error) && cluster_directives_check(config, error);
     server->has_wrong_directive = !is_valid && !config->lacks_file;
     return is_valid;
 }

@@ -264,6 +264,7 @@ server_sources = files(
   'persistence/import_memory.c',
   'persistence/last_run.c',
   'persistence/marker_file.c',
+  'persistence/memory_only.c',
   'persistence/offline_log.c',
   'persistence/probe_check.c',
   'persistence/probe_file.c',

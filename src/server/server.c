@@ -209,7 +209,7 @@ static void note_parent(struct server *server, bool runs) {
 
 /* The log has been read. */
 static void note_recovery(struct server *server) {
-    if (CONFIG_IS_ON(&server->config, RAFT_FSYNC)) unsynced_end();
+    if (config_why_unsynced(&server->config) == NULL) unsynced_end();
     status_log_recovery(server);
 }
 
@@ -297,6 +297,7 @@ static void note_vote_and_log(struct server *server) {
     if (identity->phase == IDENTITY_VOTING) return;
     if (replica_state(server->replica) != REPLICA_RUNNING) return;
     identity->phase = IDENTITY_VOTING;
+    if (config_is_memory_only(&server->config)) return;
     enum error error = identity_store(identity);
     if (error == ERROR_NONE) return;
     log_line(&server->log, LOG_LEVEL_WARNING, "Can't write %s/node: %s", server->directory,

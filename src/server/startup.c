@@ -47,6 +47,7 @@
 #include "src/server/persistence/import_memory.h"
 #include "src/server/persistence/last_run.h"
 #include "src/server/persistence/marker_file.h"
+#include "src/server/persistence/memory_only.h"
 #include "src/server/persistence/probe_check.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/persistence/unsynced.h"
@@ -138,6 +139,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.script_region = server->script_region;
     wanted.registry = server->registry;
     wanted.has_log = server->identity.phase == IDENTITY_VOTING;
+    wanted.is_memory_only = config_is_memory_only(config);
     wanted.is_witness = config_is_witness(config);
     wanted.witness_users = startup_driver_witness_users(server);
     wanted.read_mode = (enum replica_read_mode)CONFIG_NUMBER(config, RAFT_READ_MODE);
@@ -249,9 +251,14 @@ static bool open_process(struct server *server, struct buffer *error) {
         buffer_append_format(error, "can't use epoll: %s", strerror(errno));
         return false;
     }
-    if (!own_files_check(server->directory, error)) return false;
+    bool is_memory_only = config_is_memory_only(&server->config);
+    if (is_memory_only ? !memory_only_check_directory(server, error)
+                       : !own_files_check(server->directory, error))
+        return false;
     if (server->only_checks) return true;
-    if (disk_open(server->directory, &server->log, &server->disk, error) != ERROR_NONE)
+    if (is_memory_only)
+        server->disk = disk_open_null(&server->log);
+    else if (disk_open(server->directory, &server->log, &server->disk, error) != ERROR_NONE)
         return false;
     log_start_thread(&server->log);
     server->history = history_create(server);
@@ -278,7 +285,7 @@ static bool open_configured_parts(struct server *server, struct buffer *error) {
 static bool open_identity(struct server *server, struct buffer *error) {
     if (!startup_open_identity(server, error)) return false;
     config_settle(&server->config, is_alone(server));
-    return unsynced_begin(server, error);
+    return config_is_memory_only(&server->config) || unsynced_begin(server, error);
 }
 
 static void create_parts_before_replica(struct server *server) {
@@ -306,9 +313,9 @@ static void create_parts_before_replica(struct server *server) {
 
 static bool open_replica(struct server *server, bool *is_unfounded, struct buffer *error) {
     struct replica_config described = describe_replica(server);
-    if (!described.is_unfounded && !probe_check(server, &described.foreign_script_index, error))
-        return false;
-    if (!described.is_unfounded && !marker_file_open(server, error)) return false;
+    bool has_files = !described.is_unfounded && !described.is_memory_only;
+    if (has_files && !probe_check(server, &described.foreign_script_index, error)) return false;
+    if (has_files && !marker_file_open(server, error)) return false;
     marker_file_configure(server, &described);
     commands_allow_crash(CONFIG_NUMBER(&server->config, ENABLE_DEBUG_COMMAND) != 0);
     server->replica = replica_create(&described, server_moment(server));
@@ -327,13 +334,16 @@ static void create_parts_after_replica(struct server *server) {
 
 /* The node has got its cluster, or its initial data, since the replica was created. */
 static bool bootstrap_replica(struct server *server, struct buffer *error) {
-    if (!startup_driver_resume_plan(server, error) || !startup_begin_with_data(server, error))
-        return false;
+    if (!startup_driver_resume_plan(server, error)) return false;
+    bool has_files = !config_is_memory_only(&server->config);
+    struct storages *initial_state = has_files ? NULL : import_take_state(server->import);
+    if (!startup_begin_with_data(server, error)) return false;
     if (server->stopping) return true;
-    if (!marker_file_open(server, error)) return false;
+    if (has_files && !marker_file_open(server, error)) return false;
     struct replica_config described = describe_replica(server);
+    described.initial_state = initial_state;
     marker_file_configure(server, &described);
-    if (!probe_check(server, &described.foreign_script_index, error)) return false;
+    if (has_files && !probe_check(server, &described.foreign_script_index, error)) return false;
     replica_found(server->replica, &described);
     return true;
 }
@@ -421,7 +431,7 @@ void server_close(struct server *server) {
     if (server->disk != NULL) disk_close(server->disk);
     history_destroy(server->history);
     volumes_destroy(server->volumes);
-    if (is_clean) unsynced_end();
+    if (is_clean && !config_is_memory_only(&server->config)) unsynced_end();
     psync_close(server, is_clean);
     user_kill_close(server);
     submissions_close(server);

@@ -100,7 +100,15 @@ static bool finish_recovery(const struct server *server, struct buffer *error) {
     return true;
 }
 
+/* Every start is that of a new node. As in Redis without appendonly, it loads only the dump. */
+static bool open_in_memory(struct server *server, struct buffer *error) {
+    last_run_open(server);
+    draw_identity(server);
+    return import_is_wanted(server) || bootstrap_alone(server, error);
+}
+
 bool startup_open_identity(struct server *server, struct buffer *error) {
+    if (config_is_memory_only(&server->config)) return open_in_memory(server, error);
     if (!finish_recovery(server, error) || !restore_mend(server, error)) return false;
     enum error wrong = identity_load(&server->identity);
     if (wrong != ERROR_NONE && wrong != ERROR_NOT_FOUND)
@@ -136,7 +144,8 @@ bool startup_open_identity(struct server *server, struct buffer *error) {
 
 bool startup_read_identity(struct server *server, struct buffer *error) {
     bool begins_anew = restore_is_pending(server);
-    enum error wrong = identity_load(&server->identity);
+    enum error wrong =
+        config_is_memory_only(&server->config) ? ERROR_NOT_FOUND : identity_load(&server->identity);
     if (wrong != ERROR_NONE && wrong != ERROR_NOT_FOUND)
         return refuse_directory(server, wrong, error);
     if (wrong == ERROR_NONE && !speaks_level(server, error)) return false;
@@ -160,6 +169,7 @@ static bool settle_identity(struct server *server, struct buffer *error) {
         return false;
     }
     if (identity->phase != IDENTITY_EMPTY) return true;
+    if (config_is_memory_only(&server->config)) return bootstrap_alone(server, error);
     identity->initial = digest;
     if (!cluster_is_wanted(server) && !bootstrap_alone(server, error)) return false;
     enum error wrong = identity_store(identity);

@@ -57,6 +57,7 @@ uint64_t replica_synced_index(const struct replica *replica) {
 bool replica_sync_through(struct replica *replica, uint64_t index) {
     if (replica_synced_index(replica) >= index) return true;
     if (replica->state != REPLICA_RUNNING) return false;
+    if (replica->config.is_memory_only) return true; /* There is nothing to wait for. */
     if (INJECTED(replica->config.planted, REPLICA_PLANTED_SYNC_NOT_AWAITED))
         return raft_persisted_index(replica->raft) >= index;
     journal_request_sync(replica->journal, index);

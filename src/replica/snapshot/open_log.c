@@ -19,6 +19,7 @@ void replica_create_journal(struct replica *replica) {
         .snapshot_index = replica->snapshots.position.index,
         .stubs_up_to = config->is_witness ? UINT64_MAX : replica->snapshots.position.index,
         .asks_for_memory = true,
+        .stores_nothing = config->is_memory_only,
         .planted = config->planted_journal,
     };
     memcpy(journal.cluster, config->cluster, sizeof(journal.cluster));

@@ -143,6 +143,7 @@ bool replica_snapshot_is_due(const struct replica *replica) {
     const struct snapshots *snapshots = &replica->snapshots;
     if (!may_become_due(replica)) return false;
     if (snapshots->asked_for) return snapshots_request_is_due(replica);
+    if (replica->config.is_memory_only) return false;
     bool is_wanted = log_has_grown(replica) || snapshots->is_unsure || snapshots->is_wanted;
     return is_wanted && replica->now.now_us >= snapshots->retry_us;
 }

@@ -449,7 +449,8 @@ struct replica_snapshot_status replica_snapshot_status(const struct replica *rep
         .phase = snapshots->phase,
         .position = snapshots->position,
         .size = snapshots->size,
-        .log_bytes = snapshots->log_bytes - snapshots->snapshot_bytes,
+        .log_bytes =
+            replica->config.is_memory_only ? 0 : snapshots->log_bytes - snapshots->snapshot_bytes,
         .loaded = snapshots->fed,
         .load_total = snapshots->phase == REPLICA_SNAPSHOT_LOADING || snapshots->fed > 0
                           ? snapshots->size

@@ -205,6 +205,11 @@ struct replica_config {
     bool is_alone;                 /* as far as is known before the log is read */
     bool expects_cluster_mode;     /* likewise */
     bool has_log;                  /* see journal_config */
+    /* A single node whose journal stores nothing. It has no snapshot file, and reads its state for
+     * the driver only on request. */
+    bool is_memory_only;
+    struct storages
+        *initial_state; /* for replica_found() of such a node, which takes it; or NULL */
     /* The members that the driver last saw, or NULL. Lent. Used if no file names them any more. */
     const struct members *last_seen;
     /* The cluster began with data: a directory without snapshot and log needs a snapshot, of

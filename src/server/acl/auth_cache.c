@@ -10,6 +10,7 @@
 
 #include "base/memory.h"
 #include "src/server/config/log_arguments.h"
+#include "src/server/disk/own_files.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 #include "src/server/state/after_sync.h"
@@ -161,7 +162,7 @@ void auth_cache_mark_witness(const struct server *server) {
     struct buffer text = {0};
     print_cluster(server, &text);
     buffer_append_bytes(&text, witness_lines);
-    if (!text_file_replace("access", buffer_bytes(&text), 0600))
+    if (!own_files_write(&server->config, "access", buffer_bytes(&text)))
         log_line(&server->log, LOG_LEVEL_WARNING, "Can't write %s/access: %s", server->directory,
                  node_file_error("access", NULL).text);
     buffer_clear(&text);
@@ -175,7 +176,7 @@ static bool is_of_witness(struct bytes text) {
 void auth_cache_open(struct server *server, struct startup_directory *directory) {
     struct auth_cache *cache = server->access = memory_allocate_zeroed(sizeof(*cache));
     struct buffer text = {0}, digest = {0};
-    bool is_there = text_file_read("access", &text);
+    bool is_there = own_files_read(&server->config, "access", &text);
     bool was_witness = is_there && is_of_witness(buffer_bytes(&text));
     bool is_known = is_there && !was_witness && read_text(server, cache, buffer_bytes(&text));
     cache->was_read = is_known && !cache->is_founding;
@@ -204,7 +205,7 @@ void auth_cache_begin(struct server *server) {
     struct auth_cache *cache = server->access;
     if (!server->startup->offers_users) return;
     print_file(server);
-    if (!text_file_replace("access", buffer_bytes(&cache->text), 0600))
+    if (!own_files_write(&server->config, "access", buffer_bytes(&cache->text)))
         log_line(&server->log, LOG_LEVEL_WARNING, "Can't write %s/access: %s", server->directory,
                  node_file_error("access", NULL).text);
 }

@@ -46,6 +46,7 @@ const char *cluster_waiting_reason(const struct server *server) {
 }
 
 bool cluster_is_wanted(const struct server *server) {
+    if (config_is_memory_only(&server->config)) return false;
     bool lists_peers = placement_lists_peers(&server->config);
     if (!identity_is_founded(&server->identity)) return cluster_is_joining(server) || lists_peers;
     return identity_known(&server->identity).count > 1 ||

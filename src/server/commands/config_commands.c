@@ -17,6 +17,7 @@
 #include "src/server/control/startup_driver.h"
 #include "src/server/net/bind_names.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/persistence/memory_only.h"
 #include "src/server/state/memory_release.h"
 #include "src/server/state/process_memory.h"
 #include "storages/core/acl/users.h"
@@ -189,8 +190,13 @@ static void refuse_set(struct command_call *call, struct bytes name, struct byte
                        (int)name.size, name.data, (int)reason.size, reason.data);
 }
 
-static bool asks_for_syncs(const struct config *wanted, enum config_id id) {
-    return id == CONFIG_APPENDFSYNC_ROW && CONFIG_NUMBER(wanted, APPENDFSYNC) == CONFIG_SYNC_ALWAYS;
+/* The directive that rules out the durability that this value promises, or NULL. */
+static const char *why_not_durable(const struct config *wanted, enum config_id id) {
+    if (id == CONFIG_APPENDFSYNC_ROW && CONFIG_NUMBER(wanted, APPENDFSYNC) == CONFIG_SYNC_ALWAYS)
+        return config_why_unsynced(wanted);
+    bool needs_log = id == CONFIG_APPENDONLY_ROW ? CONFIG_IS_ON(wanted, APPENDONLY)
+                                                 : memory_only_conflicts_with(wanted, id);
+    return needs_log && config_is_memory_only(wanted) ? "raft-log" : NULL;
 }
 
 /* Whether there is a secret decides which ports are open and which certificates are accepted. */
@@ -215,12 +221,12 @@ static bool take_value(const struct command_call *call, struct config *wanted, e
     if (!config_assign(wanted, id, CONFIG_FROM_CLIENT, &value, 1, error)) return false;
     if (is_modules) wanted->values[id].number = modules;
     if (id == CONFIG_RAFT_SECRET_ROW) return check_secret(call_server(call), wanted, error);
-    if (id == CONFIG_CLUSTER_ROW) return placement_take_list(call_server(call), wanted, error);
-    if (asks_for_syncs(wanted, id) && !CONFIG_IS_ON(wanted, RAFT_FSYNC)) {
-        buffer_append_format(error, "this node has raft-fsync no: remove that, and restart it");
+    const char *obstacle = why_not_durable(wanted, id);
+    if (obstacle != NULL) {
+        buffer_append_format(error, "this node has %s no: remove that, and restart it", obstacle);
         return false;
     }
-    return true;
+    return id != CONFIG_CLUSTER_ROW || placement_take_list(call_server(call), wanted, error);
 }
 
 /* Puts all pairs into `wanted`; false after an error reply. */
@@ -260,7 +266,8 @@ static const char *why_without_effect(const struct config *config, const struct 
                                       enum config_id id) {
     int64_t number = wanted->values[id].number;
     if ((config_rows[id].flags & CONFIG_REFUSED) != 0) return NULL; /* what it says is so */
-    if (id == CONFIG_APPENDONLY_ROW && number == 0) return CONFIG_NOTE_LOG;
+    if (id == CONFIG_APPENDONLY_ROW && number == 0 && !config_is_memory_only(config))
+        return CONFIG_NOTE_LOG;
     if (id == CONFIG_APPENDFSYNC_ROW && !config->takes_appendfsync &&
         number != config_sync_in_effect(config))
         return "it applies only to a single node that was started with appendonly yes";

@@ -126,10 +126,11 @@ static bool poll_waitaof(struct task *task, struct command_call *call) {
     struct wait_task *wait = (struct wait_task *)task;
     const struct server *server = call_server(call);
     /* Without raft-fsync a node discards its directory after a power loss, even what was synced. */
-    bool syncs = CONFIG_IS_ON(&server->config, RAFT_FSYNC);
+    bool syncs = config_why_unsynced(&server->config) == NULL;
     if (wait->wanted.local > 0 && !syncs) {
-        reply_error(call->reply,
-                    "ERR WAITAOF cannot be used when numlocal is set but raft-fsync is disabled.");
+        reply_error_format(call->reply,
+                           "ERR WAITAOF cannot be used when numlocal is set but %s is disabled.",
+                           config_is_memory_only(&server->config) ? "appendonly" : "raft-fsync");
         return true;
     }
     /* In a transaction it runs before the transaction's writes are in the log. */

@@ -88,6 +88,7 @@ struct config_value {
     size_t size;
     bool given;          /* by a file or an argument, not only by default */
     bool is_from_client; /* CONFIG SET has assigned it */
+    bool is_argument;    /* the command line has it; not copied */
     bool implied;        /* `given` only as the consequence of a rename-command line */
     bool cut;            /* more was asked for (CONFIG_CUT) */
     bool overrides;      /* an earlier line had `overridden`; these two are not copied */
@@ -100,6 +101,7 @@ struct config {
     uint64_t system_memory;  /* bytes; set it before maxmemory is assigned. Not copied */
     bool names_contents;     /* a client names a file of a CONFIG_CONTENTS row; not copied */
     bool loads_module;       /* it has a `loadmodule` line for a built-in module; not copied */
+    bool has_file;           /* it was read from a file or standard input; not copied */
     bool lacks_file;         /* one of its files could not be read; not copied */
     bool takes_appendfsync;  /* see config_settle(); not copied */
     struct buffer renamings; /* of rename-command: a line each, two words as a file has them; nor
@@ -170,6 +172,12 @@ bool config_guards_peers(const struct config *config);
 /* Whether it has `enabled-modules` or a `loadmodule` line. */
 bool config_chooses_modules(const struct config *config);
 bool config_is_witness(const struct config *config);
+/* `raft-log no`: persistence/memory_only.h. */
+static inline bool config_is_memory_only(const struct config *config) {
+    return !CONFIG_IS_ON(config, RAFT_LOG);
+}
+/* The directive that keeps this node from ever syncing a write, or NULL. */
+const char *config_why_unsynced(const struct config *config);
 /* After all files and arguments: gives a witness its own defaults. */
 void config_apply_role(struct config *config);
 /* `maxmemory`, or 0 on a witness, which has no data to limit. */

@@ -51,6 +51,7 @@ static bool read_whole(struct config *config, const struct config_validator *val
                        struct buffer *error) {
     struct place place = {.name = name, .depth = depth};
     struct bytes text;
+    config->has_file = true;
     if (config_begin_text(file, &text)) return read_text(config, validator, text, &place, error);
     buffer_append_format(error,
                          "the config file '%s' is saved as UTF-16 or UTF-32: save it as UTF-8, or "
@@ -149,11 +150,14 @@ static bool read_text(struct config *config, const struct config_validator *vali
         switch (config_read_line(config, line, &words, error)) {
         case CONFIG_LINE_NOTHING:
             break;
-        case CONFIG_LINE_TAKEN:
-            if (config_find(words.at[0]) != CONFIG_USER_ROW) break;
+        case CONFIG_LINE_TAKEN: {
+            enum config_id id = config_find(words.at[0]);
+            if (id != CONFIG_ROW_COUNT) config->values[id].is_argument = place->depth == 0;
+            if (id != CONFIG_USER_ROW) break;
             done = validator->check_user(validator->context, &words, error) ||
                    refuse_line(place, line, error);
             break;
+        }
         case CONFIG_LINE_WRONG:
             done = refuse_line(place, line, error);
             break;

@@ -203,9 +203,12 @@ static bool is_automatic(const struct config *config, enum config_id id) {
            id == CONFIG_LUA_DENY_FLUSHDB_ROW || id == CONFIG_LUA_DENY_KEYS_ROW;
 }
 
-/* These lines are neither changed nor added. raft-fsync no overrides the value of appendfsync. */
+/* These lines are neither changed nor added. raft-fsync no overrides the value of appendfsync.
+ * A run with --raft-log no must not change the durability of later starts from the file. */
 static bool is_left_alone(const struct config *config, enum config_id id) {
-    if (id == CONFIG_APPENDFSYNC_ROW) return !CONFIG_IS_ON(config, RAFT_FSYNC);
+    if (id == CONFIG_APPENDFSYNC_ROW) return config_why_unsynced(config) != NULL;
+    if (id == CONFIG_APPENDONLY_ROW) return config_is_memory_only(config);
+    if (id == CONFIG_RAFT_LOG_ROW) return true;
     return (config_rows[id].flags & CONFIG_FILE_ONLY) != 0 && id != CONFIG_USER_ROW;
 }
 

@@ -335,6 +335,7 @@ static enum config_id new_invalid_host(const struct server *server, const struct
 }
 
 enum journal_sync server_sync_mode(const struct config *config) {
+    if (config_is_memory_only(config)) return JOURNAL_SYNC_ALWAYS; /* No sync is ever pending. */
     return config_sync_in_effect(config) == CONFIG_SYNC_ALWAYS ? JOURNAL_SYNC_ALWAYS
                                                                : JOURNAL_SYNC_EVERYSEC;
 }

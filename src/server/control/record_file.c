@@ -5,14 +5,14 @@
 
 #include "src/server/disk/own_files.h"
 #include "src/server/os/file_access.h"
-#include "src/server/os/text_file.h"
 
 /* After that of startup_driver.c. */
 static const uint64_t RECORD_REQUEST = (1ull << 62) + 3;
 static const uint64_t retry_interval_us = 1000L * 1000;
 
-void record_file_read(struct record_file *file, struct startup_directory *directory) {
-    bool is_read = text_file_read(CONFIGURED_FILE_NAME, &file->text);
+void record_file_read(struct record_file *file, const struct server *server,
+                      struct startup_directory *directory) {
+    bool is_read = own_files_read(&server->config, CONFIGURED_FILE_NAME, &file->text);
     directory->has_record = is_read || errno != ENOENT;
     if (is_read) directory->record = buffer_bytes(&file->text);
 }
@@ -35,7 +35,7 @@ static void note_failure(struct record_file *file, const struct server *server, 
 void record_file_write_now(struct record_file *file, const struct server *server,
                            const struct startup *startup) {
     encode(file, startup);
-    if (!text_file_replace(CONFIGURED_FILE_NAME, file->span, 0600))
+    if (!own_files_write(&server->config, CONFIGURED_FILE_NAME, file->span))
         note_failure(file, server, node_file_error(CONFIGURED_FILE_NAME, NULL).text);
 }
 

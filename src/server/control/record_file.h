@@ -15,7 +15,8 @@ struct record_file {
 };
 
 /* Lends its text to `directory`. */
-void record_file_read(struct record_file *file, struct startup_directory *directory);
+void record_file_read(struct record_file *file, const struct server *server,
+                      struct startup_directory *directory);
 /* Blocks, so it is only for start-up. */
 void record_file_write_now(struct record_file *file, const struct server *server,
                            const struct startup *startup);

@@ -280,7 +280,7 @@ bool startup_driver_begin(struct server *server, struct buffer *error) {
         auth_cache_mark_witness(server);
     } else {
         auth_cache_open(server, &directory);
-        record_file_read(&driver->record, &directory);
+        record_file_read(&driver->record, server, &directory);
     }
     struct startup_facts facts = {.now_us = clock_us(),
                                   .storages = replica_storages(server->replica)};

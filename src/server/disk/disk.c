@@ -86,6 +86,7 @@ struct disk {
     _Atomic uint32_t generation; /* of names: changed by CREATE, RENAME, REMOVE and REPLACE */
     struct lane *lanes[LANES];   /* NULL: not started yet */
     bool lacks_threads;
+    bool is_null;                     /* disk_open_null(): one lane, without a thread */
     char append_name[DISK_NAME_SIZE]; /* of the APPEND submitted last */
     uint32_t appending_lanes;         /* bits: those that may have that file open */
     uint64_t inline_from_us;          /* until then, the loop leaves all APPENDs to the lanes */
@@ -173,7 +174,7 @@ bool disk_files_are_deleted(const struct disk *disk) {
 }
 
 void disk_watch_files(struct disk *disk) {
-    atomic_store_explicit(&disk->watches_files, true, memory_order_release);
+    atomic_store_explicit(&disk->watches_files, !disk->is_null, memory_order_release);
 }
 
 static void unwatch_if_removed(struct disk *disk, const struct disk_request *request) {
@@ -840,6 +841,7 @@ static enum error lock_directory(struct disk *disk, const char *directory, struc
                              "on another machine: stop that process, or choose another --dir",
                              directory);
     }
+    buffer_append_format(problem, MEMORY_ONLY_HINT " in a directory without a node's files");
     return ERROR_REFUSED;
 }
 
@@ -873,12 +875,27 @@ static void disk_free(struct disk *disk) {
     memory_release(disk);
 }
 
-enum error disk_open(const char *directory, const struct log *log, struct disk **result,
-                     struct buffer *problem) {
+static struct disk *disk_create(const struct log *log) {
     struct disk *disk = memory_allocate_zeroed(sizeof(*disk));
     disk->log = log;
-    disk->lock = disk->event = -1;
+    disk->directory = disk->lock = -1;
+    disk->event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    CHECK(disk->event >= 0);
     pthread_mutex_init(&disk->failure_lock, NULL);
+    return disk;
+}
+
+struct disk *disk_open_null(const struct log *log) {
+    struct disk *disk = disk_create(log);
+    disk->is_null = true;
+    disk->lanes[LANE_FILES] = memory_allocate_zeroed(sizeof(struct lane));
+    disk->lanes[LANE_FILES]->disk = disk;
+    return disk;
+}
+
+enum error disk_open(const char *directory, const struct log *log, struct disk **result,
+                     struct buffer *problem) {
+    struct disk *disk = disk_create(log);
     disk->directory = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     enum error error = ERROR_NONE;
     if (disk->directory < 0) {
@@ -894,8 +911,6 @@ enum error disk_open(const char *directory, const struct log *log, struct disk *
     look_at_directory(disk, directory);
     remove_unfinished_segments(disk);
     disk->pacer.log_bytes = &disk->append_bytes;
-    disk->event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    CHECK(disk->event >= 0);
     /* Only read, so it takes no memory; and it begins with a page, as direct writes demand. */
     disk->zeros = mmap(NULL, ZERO_SLICE_MAX, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     CHECK(disk->zeros != MAP_FAILED);
@@ -910,7 +925,7 @@ void disk_close(struct disk *disk) {
     disk_pace_zeros(disk, false);
     for (int i = 0; i < LANES; i++) {
         struct lane *lane = disk->lanes[i];
-        if (lane == NULL) continue;
+        if (lane == NULL || disk->is_null) continue;
         /* The word slept on does not change, so one wake might come before the sleep: `ends` is
          * looked at in between, and the thread says when it sleeps. */
         while (pthread_tryjoin_np(lane->thread, NULL) != 0) {
@@ -954,6 +969,13 @@ static void close_previous_file(struct disk *disk, const struct disk_request *ne
 
 void disk_submit(struct disk *disk, const struct disk_request *request) {
     CHECK(request->queue < (request->call == DISK_APPEND ? DISK_LOG_QUEUES : 1));
+    if (disk->is_null) {
+        enum error error = request->call == DISK_READ ? ERROR_NOT_FOUND : ERROR_NONE;
+        lane_submit(disk->lanes[LANE_FILES], request);
+        lane_done(disk->lanes[LANE_FILES],
+                  &(struct disk_completion){.number = request->number, .error = error});
+        return;
+    }
     uint32_t lane = lane_for(disk, request);
     if (request->call == DISK_APPEND) {
         if (strcmp(request->name, disk->append_name) != 0) close_previous_file(disk, request, lane);

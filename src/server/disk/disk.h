@@ -26,6 +26,13 @@ struct disk;
 enum error disk_open(const char *directory, const struct log *log, struct disk **disk,
                      struct buffer *problem) MUST_USE;
 
+/* For a node without files: an empty directory that discards what is written to it. It takes no
+ * lock and starts no thread. */
+struct disk *disk_open_null(const struct log *log);
+
+/* Ends a refusal of the data directory. */
+#define MEMORY_ONLY_HINT ". To keep the data only in memory, set raft-log no"
+
 /* Waits for all open requests, ends the threads, unlocks. NULL is allowed. */
 void disk_close(struct disk *disk);
 

@@ -13,8 +13,10 @@
 #include "raft/journal/segment.h"
 #include "src/replica/state/skips.h"
 #include "src/replica/state/snapshot.h"
+#include "src/server/config/config.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/os/file_access.h"
+#include "src/server/os/text_file.h"
 
 enum { HEAD_SIZE = 4096 };
 
@@ -176,6 +178,10 @@ static enum verdict judge(const char *name) {
     return judge_contents(row, name, head);
 }
 
+bool own_files_have_orphans(void) {
+    return judge(VOTE_NAME) == VERDICT_ORPHANED || judge(VOTE_COPY_NAME) == VERDICT_ORPHANED;
+}
+
 /* Adds a foreign name to the list. Any other obstacle is an error of its own. */
 static void examine(const char *directory, const char *name, struct buffer *foreign,
                     struct buffer *error) {
@@ -242,4 +248,15 @@ bool own_files_check_records(const char *directory, struct buffer *error) {
         return false;
     }
     return true;
+}
+
+/* --- small files ------------------------------------------------------------------------------ */
+
+bool own_files_read(const struct config *config, const char *name, struct buffer *text) {
+    errno = ENOENT;
+    return !config_is_memory_only(config) && text_file_read(name, text);
+}
+
+bool own_files_write(const struct config *config, const char *name, struct bytes text) {
+    return config_is_memory_only(config) || text_file_replace(name, text, 0600);
 }

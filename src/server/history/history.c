@@ -160,7 +160,7 @@ void history_destroy(struct history *history) {
 }
 
 static enum history_mode wanted_mode(struct history *history, int64_t duration_ms) {
-    bool is_first = !history->has_looked;
+    bool is_first = !history->has_looked && !config_is_memory_only(&history->server->config);
     history->has_looked = true;
     if (duration_ms > 0) return HISTORY_ON;
     if (history->mode == HISTORY_INHERITED) return HISTORY_INHERITED;

@@ -545,7 +545,7 @@ DEFINE_NUMBER(current_save_keys_taken, saver_progress(facts->server->saver).keys
 DEFINE_NUMBER(current_early_bytes, saver_progress(facts->server->saver).early_bytes)
 DEFINE_NUMBER(snapshot_memory, saver_progress(facts->server->saver).memory)
 /* Clients conclude from it that they may send WAITAOF with numlocal. */
-DEFINE_NUMBER(aof_enabled, CONFIG_IS_ON(facts->config, RAFT_FSYNC))
+DEFINE_NUMBER(aof_enabled, config_why_unsynced(facts->config) == NULL)
 
 static void print_fsync_policy(const struct info_facts *facts, struct buffer *out) {
     config_print_number(CONFIG_APPENDFSYNC_ROW, config_sync_in_effect(facts->config), out);

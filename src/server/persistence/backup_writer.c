@@ -39,6 +39,7 @@ struct backup_writer {
     /* The thread's while it is busy. */
     char *name; /* owned: CONFIG SET may change the directive meanwhile */
     const char *source;
+    bool moves; /* the source instead of copying it */
     char temporary[DISK_NAME_SIZE];
     struct known_dump rescued; /* the last dump since the node's files were deleted */
     uint64_t after_s, saved_s;
@@ -164,27 +165,33 @@ static bool put_in_place(struct backup_writer *backup) {
     return true;
 }
 
-/* dbfilename names the snapshot itself. */
-static bool stamp_snapshot(struct backup_writer *backup) {
-    int fd = open(SNAPSHOT_NAME, O_RDONLY | O_CLOEXEC);
+static bool stamp_source(struct backup_writer *backup) {
+    int fd = open(backup->source, O_RDONLY | O_CLOEXEC);
     bool done = fd >= 0 && set_time(backup, fd);
     if (fd >= 0) close(fd);
     return done;
 }
 
+/* As in Redis, the new dump replaces whatever has its name. */
+static bool move_source(struct backup_writer *backup) {
+    return stamp_source(backup) && is_still_wanted(backup) &&
+           file_move(backup->source, backup->name);
+}
+
 static bool write_dump(struct backup_writer *backup) {
     if (backup->name[0] == '\0') return set_time(backup, -1); /* No file is wanted. */
-    if (strcmp(backup->name, backup->source) == 0) return stamp_snapshot(backup);
+    if (strcmp(backup->name, backup->source) == 0) return stamp_source(backup);
     if (own_files_have(backup->name)) {
         errno = EEXIST; /* and has to */
         return false;
     }
-    if (make_copy(backup) && is_still_wanted(backup) && put_in_place(backup)) {
+    if (backup->moves ? move_source(backup)
+                      : make_copy(backup) && is_still_wanted(backup) && put_in_place(backup)) {
         log_line(&backup->server->log, LOG_LEVEL_NOTICE, "Saved the snapshot as %s", backup->name);
         return true;
     }
     int reason = errno;
-    unlink(backup->temporary);
+    if (!backup->moves) unlink(backup->temporary);
     errno = reason;
     return false;
 }
@@ -200,7 +207,7 @@ static void tell_failure(void *context) {
     }
     if (errno == EEXIST)
         why = "that name is reserved for the node's own files: choose another dbfilename";
-    if (backup->error == ERROR_DISK_FULL)
+    if (backup->error == ERROR_DISK_FULL && !backup->moves)
         why = "not enough disk space for a copy of " SNAPSHOT_NAME
               ": free disk space, or set dbfilename to " SNAPSHOT_NAME ", which needs no copy";
     log_line(&backup->server->log, LOG_LEVEL_WARNING, "Can't write %s/%s: %s",
@@ -211,6 +218,7 @@ static void run(void *context) {
     struct backup_writer *backup = context;
     memory_mark_thread_transient();
     if (!write_dump(backup)) tell_failure(backup);
+    if (backup->moves) unlink(backup->source); /* if it is still there */
 }
 
 /* --- the loop ------------------------------------------------------------------------------------
@@ -226,7 +234,8 @@ static void on_ended(void *context) {
 void backup_writer_begin(struct backup_writer *backup, const char *source, uint64_t after_s) {
     const char *name = CONFIG_STRING(&backup->server->config, DBFILENAME);
     /* A node whose files were deleted has no snapshot. A new node loads this file instead. */
-    if (strcmp(name, SNAPSHOT_NAME) == 0 && strcmp(source, SNAPSHOT_NAME) != 0) name = RESTORE_NAME;
+    if (!backup->moves && strcmp(name, SNAPSHOT_NAME) == 0 && strcmp(source, SNAPSHOT_NAME) != 0)
+        name = RESTORE_NAME;
     CHECK(!backup->job.is_running);
     atomic_store(&backup->gives_up, false);
     atomic_store(&backup->is_cancelled, false);
@@ -267,6 +276,7 @@ struct backup_writer *backup_writer_create(struct server *server,
                                            void *context) {
     struct backup_writer *backup = memory_allocate_zeroed(sizeof(*backup));
     backup->server = server;
+    backup->moves = config_is_memory_only(&server->config);
     backup->ended = ended;
     backup->context = context;
     backup->job = (struct file_job){.work = run,

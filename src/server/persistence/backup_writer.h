@@ -22,7 +22,8 @@ struct backup_writer *backup_writer_create(struct server *server,
 /* Gives up what is being done. NULL is allowed. */
 void backup_writer_destroy(struct backup_writer *backup);
 
-/* Copies `source`, which is lent: the snapshot, or the file of saver_rescue().
+/* Copies `source`, which is lent: the snapshot, or the file of saver_rescue(). With raft-log no,
+ * it is a temporary file in the directory, and is renamed or else removed.
  * after_s: saved_s is to be another second than this one, since scripts wait for LASTSAVE to
  * change; 0: any. One at a time. */
 void backup_writer_begin(struct backup_writer *backup, const char *source, uint64_t after_s);

@@ -23,6 +23,7 @@
 
 struct bootstrap {
     struct bootstrap_plan own, merged;
+    bool is_merged; /* with raft-log no: `merged` takes the place of the file */
 };
 
 /* --- this node's plan ------------------------------------------------------------------------- */
@@ -145,8 +146,14 @@ bool bootstrap_store(struct server *server, const struct identity *identity,
     struct bootstrap_plan merged;
     bool is_done;
     bool has_source = CONFIG_STRING(&server->config, REPLICAOF)[0] != '\0';
-    if (plans != NULL && !config_is_witness(&server->config) &&
-        (bootstrap_plan_merge(plans, identity->member_count, &merged) || has_source)) {
+    bool has_plan = plans != NULL && !config_is_witness(&server->config) &&
+                    (bootstrap_plan_merge(plans, identity->member_count, &merged) || has_source);
+    if (config_is_memory_only(&server->config)) {
+        server->bootstrap->is_merged = has_plan;
+        if (has_plan) server->bootstrap->merged = merged;
+        return true;
+    }
+    if (has_plan) {
         char cluster[2 * IDENTITY_ID_SIZE + 1];
         struct buffer text = {0};
         identity_print_id(identity->cluster, IDENTITY_ID_SIZE, cluster);
@@ -175,9 +182,9 @@ static bool decode_file(const struct server *server, struct bytes text,
 
 bool bootstrap_load(struct server *server, const struct bootstrap_plan **plan,
                     struct buffer *error) {
-    *plan = NULL;
+    *plan = server->bootstrap->is_merged ? &server->bootstrap->merged : NULL;
     struct buffer text = {0};
-    bool is_read = text_file_read(BOOTSTRAP_FILE_NAME, &text);
+    bool is_read = own_files_read(&server->config, BOOTSTRAP_FILE_NAME, &text);
     bool is_absent = !is_read && errno == ENOENT;
     struct file_error problem = {"it is corrupt or belongs to another cluster: " REMEDY};
     if (!is_read) problem = node_file_error(BOOTSTRAP_FILE_NAME, REMEDY);

@@ -35,7 +35,9 @@ static bool can_save(const struct replica *replica) {
 static bool fail(const struct server *server) {
     log_line(&server->log, LOG_LEVEL_WARNING, "Shutdown: %s was not updated%s",
              CONFIG_STRING(&server->config, DBFILENAME),
-             replica_files_are_deleted(server->replica) ? "" : ", but the Raft log has all data");
+             config_is_memory_only(&server->config) || replica_files_are_deleted(server->replica)
+                 ? ""
+                 : ", but the Raft log has all data");
     return true;
 }
 

@@ -74,7 +74,7 @@ bool import_is_missing(const struct server *server) {
 
 const char *import_name(const struct server *server) {
     if (restore_is_wanted(server)) return RESTORE_NAME;
-    if (access(RESTORE_UNDER_WAY, F_OK) == 0) return RESTORE_UNDER_WAY;
+    if (restore_is_pending(server)) return RESTORE_UNDER_WAY;
     return server->redis_log != NULL ? server->redis_log
                                      : CONFIG_STRING(&server->config, DBFILENAME);
 }
@@ -491,7 +491,9 @@ bool import_read(struct server *server, struct buffer *error) {
     import->name = import_name(server);
     import->fd = -1;
     import->piece = memory_allocate(PIECE_SIZE);
-    import->storages = storages_create(1);
+    uint64_t hash_seed;
+    entropy_fill(&hash_seed, sizeof(hash_seed));
+    import->storages = storages_create(config_is_memory_only(&server->config) ? hash_seed : 1);
     import->told_us = clock_us();
     if (import->name == server->redis_log) {
         log_line(&server->log, LOG_LEVEL_NOTICE, "Importing %s as the initial data of this node",
@@ -517,12 +519,19 @@ bool import_read(struct server *server, struct buffer *error) {
              "Importing %s as the initial data of this node: %llu MiB to read", import->name,
              (unsigned long long)((import->size + (1 << 20) - 1) >> 20));
     if (!run(import, read_piece)) return false;
-    bool restores = import->digest != 0 && strcmp(import->name, RESTORE_NAME) == 0;
+    bool restores = import->digest != 0 && strcmp(import->name, RESTORE_NAME) == 0 &&
+                    !config_is_memory_only(&server->config);
     return !restores || restore_make_room(server, error);
 }
 
 uint64_t import_digest(const struct import *import) {
     return import == NULL ? 0 : import->digest;
+}
+
+struct storages *import_take_state(struct import *import) {
+    struct storages *storages = import->storages;
+    import->storages = NULL;
+    return storages;
 }
 
 struct import_progress import_progress(const struct import *import) {

@@ -36,6 +36,8 @@ bool import_read(struct server *server, struct buffer *error) MUST_USE;
 uint64_t import_digest(const struct import *import);
 /* The identity is founded and durable: makes the snapshot of what was read. */
 bool import_write(struct server *server, struct buffer *error) MUST_USE;
+/* Instead, with raft-log no: the state that was read, which the caller then owns. */
+struct storages *import_take_state(struct import *import);
 
 struct import_progress import_progress(const struct import *import); /* NULL is allowed. */
 void import_destroy(struct import *import);                          /* NULL is allowed. */

@@ -236,7 +236,7 @@ static bool load(struct last_run *run) {
 }
 
 static void store(struct server *server) {
-    if (disk_files_are_deleted(server->disk)) return;
+    if (disk_files_are_deleted(server->disk) || config_is_memory_only(&server->config)) return;
     struct last_run *run = server->last_run;
     struct buffer text = {0};
     struct instance own = own_instance(server);
@@ -271,14 +271,16 @@ void last_run_open(struct server *server) {
     snprintf(run->dump_name, sizeof(run->dump_name), "%s",
              CONFIG_STRING(&server->config, DBFILENAME));
     set_source(run, BYTES(""));
+    if (config_is_memory_only(&server->config)) return;
     run->is_known = load(run) && server->identity.level >= LEVEL_OF_CONFIG_EDITS;
 }
 
 void last_run_begin(struct server *server) {
     struct last_run *run = server->last_run;
-    run->has_begun = true;
     if (!run->is_known || server->founded_now)
         set_source(run, CONFIG_BYTES(&server->config, REPLICAOF));
+    if (config_is_memory_only(&server->config)) return;
+    run->has_begun = true;
     if (server->redis_log == NULL) last_run_retire_aof(server); /* An import has tried already. */
     /* A restore or a recovery has really detached the node. */
     run->refuses_flushes &= !server->founded_now && identity_known(&server->identity).count > 1;
@@ -335,6 +337,7 @@ void last_run_restrict_flushes(struct server *server, bool is_imposed) {
 }
 
 void last_run_note_import(struct server *server) {
+    if (config_is_memory_only(&server->config)) return; /* It inherits no save points. */
     struct last_run *run = server->last_run;
     run->fields[FIELD_INHERITS_DUMP] = find_dump(server).contents != 0;
     run->fields[FIELD_AOF] = find_aof(server).contents;

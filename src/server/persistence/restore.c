@@ -23,11 +23,13 @@ static const char *dump_name(const struct server *server) {
 
 /* Under that name this server itself would write, and read it again at each start. */
 bool restore_is_wanted(const struct server *server) {
-    return strcmp(dump_name(server), RESTORE_NAME) != 0 && file_exists(RESTORE_NAME);
+    return strcmp(dump_name(server), RESTORE_NAME) != 0 &&
+           !config_is_memory_only(&server->config) && file_exists(RESTORE_NAME);
 }
 
 bool restore_is_pending(const struct server *server) {
-    return restore_is_wanted(server) || file_exists(RESTORE_UNDER_WAY);
+    return restore_is_wanted(server) ||
+           (!config_is_memory_only(&server->config) && file_exists(RESTORE_UNDER_WAY));
 }
 
 /* --- moving --------------------------------------------------------------------------------------

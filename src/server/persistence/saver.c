@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "base/memory.h"
@@ -30,7 +31,8 @@ struct rescue {
     char path[sizeof("/proc/self/fd/2147483647")];
     uint64_t index;
     bool is_complete;
-    enum error error; /* of the last attempt, until a caller has got it */
+    uint64_t memory_bytes; /* its size, if it is complete and in memory */
+    enum error error;      /* of the last attempt, until a caller has got it */
 };
 
 struct saver {
@@ -41,6 +43,7 @@ struct saver {
     struct snapshot_thread_report report; /* of the last one */
     bool is_put_off;                      /* the one under way: another one follows at once */
     bool is_abandoned;                    /* the one under way: its save was cancelled */
+    bool is_in_memory;                    /* the one under way: it is written to a memfd */
     bool was_put_off;                     /* the one before: so this one is not */
     unsigned overflows;                   /* snapshots in a row that had too little memory */
     uint64_t began_us;
@@ -67,6 +70,47 @@ struct saver {
 
 /* --- snapshots -------------------------------------------------------------------------------- */
 
+static void end_without_snapshot(struct saver *saver, enum error error);
+
+static void set_rescue_file(struct rescue *rescue, int fd, uint64_t index) {
+    if (rescue->fd >= 0) close(rescue->fd);
+    *rescue = (struct rescue){.fd = fd, .index = index};
+    (void)snprintf(rescue->path, sizeof(rescue->path), "/proc/self/fd/%d", fd);
+}
+
+/* With raft-log no, a save is written to the directory, and the file for a full sync to memory.
+ * Replaces the name that the replica has chosen. False with errno. */
+static bool open_without_snapshot(struct saver *saver) {
+    struct server *server = saver->server;
+    saver->is_in_memory = !saver->is_for_save;
+    if (saver->is_in_memory) {
+        int fd = memfd_create("hamok-full-sync", MFD_CLOEXEC);
+        set_rescue_file(&saver->rescue, fd, replica_applied_index(server->replica));
+        (void)snprintf(saver->name, sizeof(saver->name), "%s", saver->rescue.path);
+        return fd >= 0;
+    }
+    (void)snprintf(saver->name, sizeof(saver->name), "temp-%.16s.rdb", server->run_id);
+    int fd = open(saver->name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+    if (fd >= 0) close(fd);
+    return fd >= 0;
+}
+
+/* Otherwise the replica removes the file. */
+static void discard_without_snapshot(struct saver *saver) {
+    if (saver->is_in_memory)
+        set_rescue_file(&saver->rescue, -1, 0);
+    else
+        unlink(saver->name);
+}
+
+static void report_written(struct saver *saver, enum error error, uint64_t size) {
+    struct server *server = saver->server;
+    if (config_is_memory_only(&server->config))
+        end_without_snapshot(saver, error);
+    else
+        replica_snapshot_written(server->replica, error, size, server_moment(server));
+}
+
 /* The scribe is done with its file, or has given it up. */
 static void end_writing(struct saver *saver) {
     struct server *server = saver->server;
@@ -79,6 +123,9 @@ static void end_writing(struct saver *saver) {
                  "Background saving stopped: too little memory for the data that changed");
     snapshot_thread_destroy(saver->scribe);
     saver->scribe = NULL;
+    bool is_memory_only = config_is_memory_only(&server->config);
+    if (is_memory_only && (saver->is_abandoned || saver->is_put_off))
+        discard_without_snapshot(saver);
     if (saver->is_abandoned) {
         saver->is_abandoned = saver->is_put_off = false;
         replica_snapshot_abandon(server->replica);
@@ -94,14 +141,14 @@ static void end_writing(struct saver *saver) {
     }
     saver->was_put_off = false;
     errno = report->error_number;
-    if (report->error != ERROR_NONE)
+    if (report->error != ERROR_NONE && !saver->is_in_memory)
         log_line(&server->log, LOG_LEVEL_WARNING, "Background saving error: writing %s: %s",
                  saver->name,
                  report->error == ERROR_CANCELLED ? error_text(report->error)
                                                   : node_file_error(saver->name, NULL).text);
     saver->figures.last_early_bytes = report->early_bytes;
     replica_snapshot_note_cost(server->replica, report->cost_us);
-    replica_snapshot_written(server->replica, report->error, report->size, server_moment(server));
+    report_written(saver, report->error, report->size);
 }
 
 static struct snapshot_thread *start_thread(struct saver *saver, struct snapshot_writer *writer,
@@ -113,6 +160,7 @@ static struct snapshot_thread *start_thread(struct saver *saver, struct snapshot
         .compress = CONFIG_IS_ON(&server->config, RDBCOMPRESSION),
         .disk = server->disk,
         .memory_max = server_transient_limits(server).snapshot_bytes,
+        .memory_files_max = saver->is_in_memory ? server_memory_for_files(server) : 0,
         .loop = server->loop,
         .watcher = &saver->watcher,
     };
@@ -143,9 +191,14 @@ static void begin(struct saver *saver, enum error obstacle) {
     saver->figures.began_ms = wall_clock_ms();
     saver->figures.attempts++;
     struct snapshot_writer *writer = replica_snapshot_begin(server->replica, &options, saver->name);
+    if (config_is_memory_only(&server->config) && !open_without_snapshot(saver)) {
+        log_line(&server->log, LOG_LEVEL_WARNING, "Can't create a temporary file in %s: %s",
+                 saver->is_in_memory ? "memory" : server->directory, strerror(errno));
+        obstacle = ERROR_IO;
+    }
     if (obstacle != ERROR_NONE) {
         snapshot_writer_destroy(writer);
-        replica_snapshot_written(server->replica, obstacle, 0, server_moment(server));
+        report_written(saver, obstacle, 0);
         return;
     }
     saver->scribe = start_thread(saver, writer, saver->name);
@@ -153,7 +206,7 @@ static void begin(struct saver *saver, enum error obstacle) {
     if (saver->scribe == NULL) {
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "Can't save in background: the snapshot thread could not be started");
-        replica_snapshot_written(server->replica, ERROR_IO, 0, server_moment(server));
+        report_written(saver, ERROR_IO, 0);
         return;
     }
     saver->figures.started++;
@@ -202,6 +255,23 @@ static void on_dumped(void *context, enum error error, uint64_t saved_s) {
 static void begin_dump(struct saver *saver, const char *source) {
     backup_writer_begin(saver->dumper, source,
                         saver->in_background ? saver->figures.last_save_s : 0);
+}
+
+/* The file is complete, or has failed. The replica does not keep it. */
+static void end_without_snapshot(struct saver *saver, enum error error) {
+    replica_snapshot_abandon(saver->server->replica);
+    saver->figures.finished = saver->figures.attempts;
+    if (error != ERROR_NONE) discard_without_snapshot(saver);
+    if (saver->is_in_memory) {
+        saver->figures.began_ms = 0;
+        saver->rescue.is_complete = error == ERROR_NONE;
+        saver->rescue.memory_bytes = error == ERROR_NONE ? saver->report.size : 0;
+        saver->rescue.error = error;
+    } else if (error == ERROR_NONE) {
+        begin_dump(saver, saver->name);
+    } else {
+        end_save(saver, error);
+    }
 }
 
 /* The replica has given the file its name, or given it up. */
@@ -318,9 +388,7 @@ static void begin_rescue(struct saver *saver) {
         fail_rescue(saver, errno);
         return;
     }
-    if (rescue->fd >= 0) close(rescue->fd);
-    *rescue = (struct rescue){.fd = fd, .index = replica_applied_index(replica)};
-    (void)snprintf(rescue->path, sizeof(rescue->path), "/proc/self/fd/%d", fd);
+    set_rescue_file(rescue, fd, replica_applied_index(replica));
     struct snapshot_options options = note_beginning(saver);
     saver->scribe = start_thread(saver, replica_read_state(replica, &options), rescue->path);
     if (saver->scribe == NULL) fail_rescue(saver, EAGAIN);
@@ -332,6 +400,13 @@ enum error saver_rescue(struct saver *saver, uint64_t index, const char **path) 
     struct rescue *rescue = &saver->rescue;
     bool is_current = rescue->is_complete && rescue->index >= index;
     *path = is_current ? rescue->path : NULL;
+    if (config_is_memory_only(&saver->server->config)) {
+        /* There is one copy at a time, so an older one must be released first. */
+        if (rescue->fd < 0 && rescue->error == ERROR_NONE && !saver_is_busy(saver))
+            replica_snapshot_ask(replica);
+        saver_hurry(saver);
+        return rescue->error;
+    }
     if (is_current || saver->scribe != NULL || backup_writer_is_busy(saver->dumper) ||
         storages_has_view(replica_storages(replica)))
         return ERROR_NONE;
@@ -340,6 +415,16 @@ enum error saver_rescue(struct saver *saver, uint64_t index, const char **path) 
     enum error error = rescue->error;
     rescue->error = ERROR_NONE;
     return error;
+}
+
+bool saver_release_copy(struct saver *saver) {
+    struct rescue *rescue = &saver->rescue;
+    if (rescue->is_complete || rescue->error != ERROR_NONE) set_rescue_file(rescue, -1, 0);
+    return rescue->fd < 0 && !saver_is_busy(saver);
+}
+
+uint64_t saver_copy_bytes(const struct saver *saver) {
+    return saver_progress(saver).memory_files + saver->rescue.memory_bytes;
 }
 
 /* The replica's snapshot stays in its phase, as on a disk that hangs. */
@@ -567,7 +652,7 @@ void saver_destroy(struct saver *saver) {
     backup_files_destroy(saver->backup_files);
     if (saver->scribe != NULL) {
         snapshot_thread_destroy(saver->scribe);
-        unlink(saver->name);
+        if (!saver->is_in_memory) unlink(saver->name);
     }
     if (saver->rescue.fd >= 0) close(saver->rescue.fd);
     thread_join_released();

@@ -49,6 +49,10 @@ void saver_save(struct saver *saver, bool in_background);
  * to an unlinked temporary file instead. Call this in each iteration until it fails, or sets *path
  * to such a file that has all entries up to `index`. */
 enum error saver_rescue(struct saver *saver, uint64_t index, const char **path) MUST_USE;
+/* With raft-log no, that file serves only transfers and is in memory. When none uses it any more,
+ * call this in each iteration until it returns true. It also clears the error. */
+bool saver_release_copy(struct saver *saver);
+uint64_t saver_copy_bytes(const struct saver *saver);
 
 enum saver_cancellation {
     SAVER_NOTHING_TO_CANCEL,

@@ -6,6 +6,7 @@
 #include <semaphore.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
@@ -45,7 +46,7 @@ struct snapshot_thread {
     _Atomic uint32_t sent, taken; /* so far: the loop writes the first, the thread the second */
     sem_t waiting;                /* pieces */
     _Atomic bool gives_up, has_ended, is_awaited;
-    _Atomic uint64_t written;
+    _Atomic uint64_t written, spill_size;
     _Atomic int idle_thread;   /* its number, if it began with only what time the others leave */
     _Atomic int given_nice;    /* the share that the loop has given it since; NICE_NONE: none */
     int loop_nice, share_nice; /* the loop's, and that of a smaller share */
@@ -97,15 +98,35 @@ static bool fail(struct snapshot_thread *snapshot) {
     return false;
 }
 
+static uint64_t memory_files_size(const struct snapshot_thread *snapshot) {
+    if (snapshot->options.memory_files_max == 0) return 0;
+    return atomic_load(&snapshot->spill_size) +
+           (snapshot->name == NULL ? 0 : atomic_load(&snapshot->written));
+}
+
+static bool check_memory_files(struct snapshot_thread *snapshot) {
+    if (memory_files_size(snapshot) <= snapshot->options.memory_files_max) return true;
+    snapshot->report.error_number = ENOMEM;
+    snapshot->report.error = ERROR_FULL;
+    return false;
+}
+
+static int open_spill(const struct snapshot_thread *snapshot) {
+    if (snapshot->options.memory_files_max != 0) return memfd_create("hamok-spill", MFD_CLOEXEC);
+    char name[64];
+    snprintf(name, sizeof(name), "snapshot-early%llx.tmp", (unsigned long long)clock_us());
+    int fd = open_file(AT_FDCWD, name, O_RDWR | O_CREAT | O_TRUNC);
+    if (fd >= 0) unlink(name);
+    return fd;
+}
+
 static bool write_spill(void *context, uint64_t offset, struct bytes bytes) {
     struct snapshot_thread *snapshot = context;
-    if (snapshot->spill_fd < 0) {
-        char name[64];
-        snprintf(name, sizeof(name), "snapshot-early%llx.tmp", (unsigned long long)clock_us());
-        snapshot->spill_fd = open_file(AT_FDCWD, name, O_RDWR | O_CREAT | O_TRUNC);
-        if (snapshot->spill_fd < 0) return fail(snapshot);
-        unlink(name);
-    }
+    if (snapshot->spill_fd < 0) snapshot->spill_fd = open_spill(snapshot);
+    if (snapshot->spill_fd < 0) return fail(snapshot);
+    if (offset + bytes.size > atomic_load(&snapshot->spill_size))
+        atomic_store(&snapshot->spill_size, offset + bytes.size);
+    if (!check_memory_files(snapshot)) return false;
     while (bytes.size > 0) {
         ssize_t count = pwrite(snapshot->spill_fd, bytes.data, bytes.size, (off_t)offset);
         if (count < 0 && errno == EINTR) continue;
@@ -131,11 +152,12 @@ static bool read_spill(void *context, uint64_t offset, char *into, size_t size) 
 
 static bool write_file(struct snapshot_thread *snapshot) {
     struct bytes out = buffer_bytes(&snapshot->out);
+    atomic_fetch_add(&snapshot->written, out.size);
+    if (!check_memory_files(snapshot)) return false;
     if (snapshot->file.room != NULL &&
         !paced_writer_write(&snapshot->file, out, atomic_load(&snapshot->is_awaited)))
         return fail(snapshot);
     snapshot->out.size = 0;
-    atomic_fetch_add(&snapshot->written, out.size);
     return true;
 }
 
@@ -369,6 +391,7 @@ struct snapshot_thread_progress snapshot_thread_progress(const struct snapshot_t
                                                 .written = atomic_load(&snapshot->written)};
     for (uint32_t i = 0; i < PIECES; i++)
         progress.ring_bytes += snapshot->pieces[i].capacity;
+    progress.memory_files = memory_files_size(snapshot);
     progress.memory = progress.ring_bytes + figures.waiting_bytes;
     return progress;
 }

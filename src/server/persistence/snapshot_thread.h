@@ -17,6 +17,9 @@ struct snapshot_thread_options {
     bool compress;
     const struct disk *disk; /* the log's: the file is written beside it */
     size_t memory_max;       /* of what changes before its turn, bytes: the rest goes to a file */
+    /* Unless it is 0, that file is in memory. The work fails with ERROR_FULL when both files
+     * together exceed so many bytes. */
+    uint64_t memory_files_max;
     struct ev_loop *loop;
     struct ev_async
         *watcher; /* of the owner: woken when there is something for snapshot_thread_tend() */
@@ -54,11 +57,12 @@ void snapshot_thread_destroy(struct snapshot_thread *snapshot);
 
 struct snapshot_thread_progress {
     uint64_t keys, keys_taken;
-    uint64_t kept_keys;   /* of these, flushed and still held */
-    uint64_t early_bytes; /* copied because they were about to change */
-    uint64_t written;     /* bytes of the file */
-    uint64_t ring_bytes;  /* of the buffers between the loop and the thread */
-    uint64_t memory;      /* that, and the copies that wait in the view; bytes */
-    bool has_overflowed;  /* as in struct view_figures */
+    uint64_t kept_keys;    /* of these, flushed and still held */
+    uint64_t early_bytes;  /* copied because they were about to change */
+    uint64_t written;      /* bytes of the file */
+    uint64_t ring_bytes;   /* of the buffers between the loop and the thread */
+    uint64_t memory;       /* that, and the copies that wait in the view; bytes */
+    uint64_t memory_files; /* bytes; see memory_files_max */
+    bool has_overflowed;   /* as in struct view_figures */
 };
 struct snapshot_thread_progress snapshot_thread_progress(const struct snapshot_thread *snapshot);

@@ -40,6 +40,7 @@ static void begin(struct verifier *verifier) {
     }
     struct snapshot_thread_options options = {
         .memory_max = server_transient_limits(server).snapshot_bytes,
+        .memory_files_max = server_memory_for_files(server),
         .loop = server->loop,
         .watcher = &verifier->watcher,
     };

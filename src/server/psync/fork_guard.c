@@ -10,8 +10,8 @@
 
 enum { RETRY_US = 1000 * 1000 };
 
-void fork_guard_init(struct fork_guard *guard) {
-    bool has_marker = access(UNSYNCED_STREAM_NAME, F_OK) == 0;
+void fork_guard_init(struct fork_guard *guard, const struct config *config) {
+    bool has_marker = !config_is_memory_only(config) && access(UNSYNCED_STREAM_NAME, F_OK) == 0;
     *guard = (struct fork_guard){.has_marker = has_marker, .needs_new_id = has_marker};
 }
 

@@ -21,7 +21,7 @@ struct fork_guard {
 enum fork_guard_verdict { FORK_GUARD_STREAM, FORK_GUARD_WAIT, FORK_GUARD_FAILED };
 
 /* At start-up, in the data directory. */
-void fork_guard_init(struct fork_guard *guard);
+void fork_guard_init(struct fork_guard *guard, const struct config *config);
 /* While needs_new_id is set. Returns true if it has made progress. */
 bool fork_guard_tend(struct fork_guard *guard, struct server *server, uint64_t now_us);
 /* Call it before bytes of the stream are sent. FORK_GUARD_FAILED sets errno. */

@@ -294,6 +294,10 @@ static unsigned modules_in_use(const struct storages *storages) {
     return storages_stored_modules(storages) | (schemas_count(storages) > 0 ? MODULE_SEARCH : 0);
 }
 
+static bool has_no_snapshot(const struct server *server) {
+    return config_is_memory_only(&server->config) || replica_files_are_deleted(server->replica);
+}
+
 static void request_snapshot(struct psync_link *link) {
     struct server *server = server_of(link);
     unsigned version = rdb_file_version(storages_of(link));
@@ -306,7 +310,7 @@ static void request_snapshot(struct psync_link *link) {
     link->snapshots_before = saver_figures(server->saver)->started;
     link->failures_before = status.failed;
     link->state = LINK_SNAPSHOTTING;
-    if (status.position.index < link->snapshot_index && !replica_files_are_deleted(server->replica))
+    if (status.position.index < link->snapshot_index && !has_no_snapshot(server))
         replica_snapshot_ask(server->replica);
 }
 
@@ -382,15 +386,21 @@ static void start_transfer(struct psync_link *link, const char *path) {
 }
 
 static void await_rescue(struct psync_link *link) {
+    struct server *server = server_of(link);
     const char *path;
-    enum error error = saver_rescue(server_of(link)->saver, link->snapshot_index, &path);
-    if (error != ERROR_NONE) link_fail(link, "no snapshot was made: %s", error_text(error));
+    enum error error = saver_rescue(server->saver, link->snapshot_index, &path);
+    server->psync_links->uses_copy = config_is_memory_only(&server->config);
+    if (error == ERROR_FULL)
+        link_fail(link, "with raft-log no, a full sync needs memory for a copy of the data: add "
+                        "memory, lower maxmemory, or use SAVE");
+    else if (error != ERROR_NONE)
+        link_fail(link, "no snapshot was made: %s", error_text(error));
     if (path != NULL) start_transfer(link, path);
 }
 
 static void await_snapshot(struct psync_link *link) {
     struct server *server = server_of(link);
-    if (replica_files_are_deleted(server->replica)) {
+    if (has_no_snapshot(server)) {
         await_rescue(link);
         return;
     }

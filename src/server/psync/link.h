@@ -77,6 +77,7 @@ struct link_failure {
 struct psync_links {
     struct psync_link *first;
     uint32_t transfer_count; /* links that have a transfer */
+    bool uses_copy;          /* saver_release_copy() is due when there is none */
     struct fork_guard fork_guard;
     struct link_failure last_failure;
 };

@@ -6,8 +6,10 @@
 #include "src/replica/state/availability.h"
 #include "src/replica/state/halt_status.h"
 #include "src/server/client/appearance.h"
+#include "src/server/persistence/saver.h"
 #include "src/server/psync/handover.h"
 #include "src/server/psync/link.h"
+#include "src/server/state/process_memory.h"
 #include "storages/core/structures/pause.h"
 #include "storages/core/structures/source_state.h"
 
@@ -32,7 +34,7 @@ struct psync {
 void psync_open(struct server *server) {
     server->psync = memory_allocate_zeroed(sizeof(*server->psync));
     server->psync_links = memory_allocate_zeroed(sizeof(*server->psync_links));
-    fork_guard_init(&server->psync_links->fork_guard);
+    fork_guard_init(&server->psync_links->fork_guard, &server->config);
     server->handover = handover_create(server);
 }
 
@@ -97,6 +99,17 @@ static void send_getack(struct server *server) {
 
 /* --- each iteration --------------------------------------------------------------------------- */
 
+/* Returns true if it has released memory, for which a link may be waiting. */
+static bool tend_copy(struct server *server) {
+    struct psync_links *links = server->psync_links;
+    if (links->transfer_count == 0) links->uses_copy = !saver_release_copy(server->saver);
+    uint64_t before = server->copy_bytes;
+    server->copy_bytes = saver_copy_bytes(server->saver);
+    if (server->copy_bytes >= before) return false;
+    process_memory_measure(server);
+    return true;
+}
+
 bool psync_tend(struct server *server) {
     struct psync_links *links = server->psync_links;
     bool has_more = false;
@@ -108,6 +121,7 @@ bool psync_tend(struct server *server) {
         for (struct psync_link *link = links->first; link != NULL; link = link->next)
             has_more |= link_tend(link, now_us);
     }
+    if (UNLIKELY(links->uses_copy)) has_more |= tend_copy(server);
     return handover_tend(server->handover) || has_more;
 }
 

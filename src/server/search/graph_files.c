@@ -61,7 +61,7 @@ struct graph_files *graph_files_create(struct server *server) {
     *files = (struct graph_files){.server = server,
                                   .job = {.work = work, .done = on_done, .context = files},
                                   .io = {.disk = server->disk}};
-    server->indexes.awaits_graphs = true;
+    server->indexes.awaits_graphs = !config_is_memory_only(&server->config);
     return files;
 }
 
@@ -203,6 +203,7 @@ static void look(struct graph_files *files) {
 
 bool graph_files_tend(struct graph_files *files) {
     struct server *server = files->server;
+    if (config_is_memory_only(&server->config)) return false;
     /* An index that is built from a snapshot may lack the vectors that are still in the log. */
     bool has_data = server->indexes.were_current && replica_search_has_keys(server->replica);
     server->indexes.awaits_graphs |= !server->indexes.were_current;

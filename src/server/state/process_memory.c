@@ -172,6 +172,12 @@ int64_t server_spare_memory(const struct server *server) {
     return server->free_memory - (int64_t)server->host_shortfall;
 }
 
+uint64_t server_memory_for_files(const struct server *server) {
+    if (!config_is_memory_only(&server->config)) return 0;
+    int64_t room = server_spare_memory(server) - (int64_t)memory_reserve(server->process_memory);
+    return room > 0 ? (uint64_t)room : 1;
+}
+
 /* --- measuring -------------------------------------------------------------------------------- */
 
 /* The most recently used compiled scripts are not counted. A cache is always full, and would
@@ -225,7 +231,9 @@ static void measure_free_memory(struct server *server, uint64_t allocator_bytes)
     struct process_pages pages = memory_monitor_pages(server->memory_monitor);
     uint64_t used = pages.anonymous + system->swapped;
     used = (used > allocator_bytes ? used : allocator_bytes) + memory_reserved();
-    int64_t free_bytes = (int64_t)(system->limit - system->others - used);
+    /* Only a control group reports a file in memory. */
+    uint64_t others = system->others > server->copy_bytes ? system->others : server->copy_bytes;
+    int64_t free_bytes = (int64_t)(system->limit - others - used);
     if (server->data_limit < INT64_MAX) {
         uint64_t mapped = difference(pages.data, memory_retained()) + memory_reserved();
         if ((int64_t)(server->data_limit - mapped) < free_bytes)
@@ -265,7 +273,7 @@ void process_memory_measure(struct server *server) {
     }
     /* The I/O threads go on meanwhile, and their buffers must not be taken for data. */
     uint64_t threads_before = io_threads_memory(server->io_threads);
-    server->used_memory = memory_used();
+    server->used_memory = memory_used() + server->copy_bytes;
     server->threads_memory = io_threads_memory(server->io_threads);
     if (threads_before > server->threads_memory) server->threads_memory = threads_before;
     if (server->used_memory > server->peak_memory) {
@@ -284,7 +292,8 @@ void process_memory_measure(struct server *server) {
     /* Until a flushed database has been measured, it is assumed to be all there is. Otherwise the
      * keys that replace it would be evicted. */
     if (view.is_partial) view.kept = server->used_memory;
-    server->transient_memory = memory_transient() + server->ring_bytes + view.copied + view.kept;
+    server->transient_memory =
+        memory_transient() + server->ring_bytes + server->copy_bytes + view.copied + view.kept;
     server->keeps_too_much =
         server_view_keeps_much(server, view) && server_is_short_of_memory(server);
 }

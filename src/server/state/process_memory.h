@@ -40,6 +40,8 @@ bool server_is_short_of_memory(const struct server *server);
 bool server_would_be_short(const struct server *server, uint64_t bytes);
 /* The free memory, or the host's if this node dominates it and it has less. */
 int64_t server_spare_memory(const struct server *server);
+/* With raft-log no: the limit for a snapshot thread's files in memory, at least 1. Otherwise 0. */
+uint64_t server_memory_for_files(const struct server *server);
 /* What counts for maxmemory. */
 uint64_t server_counted_memory(const struct server *server);
 /* Of compiled scripts, and the part of that which is kept however full the node is. */

@@ -280,6 +280,7 @@ struct server {
     uint64_t arriving_memory; /* in both the log's and the clients': large arguments being read */
     uint64_t clients_memory_max;
     struct index_memory indexes;
+    uint64_t copy_bytes; /* of the file in memory for a full sync (saver.h); like the next one */
     uint64_t ring_bytes; /* of snapshot threads, as of the end of the last iteration */
     bool keeps_too_much; /* a snapshot keeps deleted data, and the process has no memory for that */
     uint64_t startup_memory;

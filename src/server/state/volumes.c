@@ -18,6 +18,7 @@ struct volumes {
 
     struct file_job job;
     char config_path[PATH_MAX]; /* absolute; empty: there is no file */
+    bool has_data;              /* false with raft-log no: then it measures only once */
     struct volume_facts measured;
 };
 
@@ -34,7 +35,7 @@ static bool can_replace(const char *path) {
 static void measure(void *context) {
     struct volumes *volumes = context;
     struct statvfs volume;
-    if (statvfs(".", &volume) == 0)
+    if (volumes->has_data && statvfs(".", &volume) == 0)
         volumes->measured.data =
             (struct volume_space){.free_bytes = (uint64_t)volume.f_bavail * volume.f_frsize,
                                   .size_bytes = (uint64_t)volume.f_blocks * volume.f_frsize};
@@ -61,6 +62,7 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events) {
 struct volumes *volumes_create(const struct server *server) {
     struct volumes *volumes = memory_allocate_zeroed(sizeof(*volumes));
     volumes->loop = server->loop;
+    volumes->has_data = !config_is_memory_only(&server->config);
     if (server->config_path.size > 0)
         snprintf(volumes->config_path, sizeof(volumes->config_path), "%s",
                  server->config_path.data);
@@ -74,7 +76,7 @@ struct volumes *volumes_create(const struct server *server) {
     take_measurement(volumes);
     ev_timer_init(&volumes->timer, on_timer, 1, 1);
     volumes->timer.data = volumes;
-    ev_timer_start(server->loop, &volumes->timer);
+    if (volumes->has_data) ev_timer_start(server->loop, &volumes->timer);
     return volumes;
 }
 

@@ -30,7 +30,9 @@ bool file_users_read(const struct server *server, struct log_arguments *lines,
     }
     struct storages *scratch = storages_create(0);
     storages_raise_level(scratch, LEVEL_NEWEST);
-    struct user_rules by = {storages_rights(scratch, server->registry),
+    /* Building the table of rights would delay every start. */
+    bool has_rules = name[0] != '\0' || config_is_witness(config);
+    struct user_rules by = {has_rules ? storages_rights(scratch, server->registry) : NULL,
                             CONFIG_NUMBER(config, ACL_PUBSUB_DEFAULT) == 0 /* allchannels */};
     struct log_arguments all = {0};
     struct buffer wrong = {0};

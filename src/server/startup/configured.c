@@ -20,7 +20,8 @@ static void note_overridden_lines(struct configured *files, const struct config 
             value->overrides ? replaced_hash_of_setting(value->overridden) | 1 : 0;
     }
     char digest[PASSWORD_SIZE];
-    password_digest(buffer_bytes(&config->overridden_password), digest);
+    if (config->overridden_password.size > 0) /* The first hash takes OpenSSL a millisecond. */
+        password_digest(buffer_bytes(&config->overridden_password), digest);
     files->overridden[CONFIG_REQUIREPASS_ROW] =
         config->overridden_password.size > 0
             ? configured_hash_of_password(bytes_of(digest, sizeof(digest)))

@@ -23,7 +23,7 @@ bool script_memory_open(struct server *server, struct buffer *error) {
                                     "scripts: raise the limit (ulimit -v, LimitAS)");
         return false;
     }
-    probe(server);
+    if (!config_is_memory_only(&server->config)) probe(server); /* for peers and for the log */
     return true;
 }
 

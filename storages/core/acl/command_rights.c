@@ -101,9 +101,10 @@ static enum command_databases databases_of(const struct command_rights *row,
         if (strcmp(special[i].name, command->name) == 0) return special[i].databases;
     if (command->module == MODULE_SEARCH && !row->has_keys)
         return command->flags & COMMAND_ADMIN ? DATABASES_NONE : DATABASES_ZERO;
+    if (row->has_keys) return DATABASES_SELECTED;
     uint32_t on_data = rights_category(BYTES("keyspace")) | rights_category(BYTES("read")) |
                        rights_category(BYTES("write"));
-    return row->has_keys || (row->categories & on_data) != 0 ? DATABASES_SELECTED : DATABASES_NONE;
+    return (row->categories & on_data) != 0 ? DATABASES_SELECTED : DATABASES_NONE;
 }
 
 /* --- the array ----------------------------------------------------------------------------------
@@ -121,11 +122,16 @@ static const struct command *with_categories_of_level(const struct command *comm
 static void note_row(struct rights *rights, const struct command *command) {
     struct command copy;
     command = with_categories_of_level(command, rights->level, &copy);
-    const char *categories[COMMAND_CATEGORIES_MAX];
+    const char *categories[COMMAND_CATEGORIES_MAX], *names[COMMAND_CATEGORIES_MAX];
     struct command_rights *row = &rights->of[command->id];
     row->name = command->name;
-    for (uint32_t i = command_categories(command, categories); i > 0; i--)
-        row->categories |= rights_category(bytes_of_text(categories[i - 1]));
+    /* Both lists point to the same names, in the same order. */
+    uint32_t count = command_categories(command, categories), all = command_category_names(names);
+    for (uint32_t i = 0, found = 0; i < all && found < count; i++) {
+        if (names[i] != categories[found]) continue;
+        row->categories |= UINT32_C(1) << i;
+        found++;
+    }
     row->is_open = (command->flags & COMMAND_NO_AUTH) != 0;
     row->channels = (uint8_t)channels_of(command->name);
     note_keys(row, command);

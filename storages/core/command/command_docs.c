@@ -116,30 +116,40 @@ static bool has_word(const char *text, const char *wanted) {
     return false;
 }
 
-static bool in_category(const struct command *command, size_t category) {
-    const char *name = category_names[category].name;
-    if (has_word(command->categories, "=")) return has_word(command->categories, name);
-    bool is_implied = (command->flags & category_names[category].implied_by) != 0;
+/* 0 for any other word. Every start looks up the categories of all commands. */
+static uint32_t category_bit(struct bytes word) {
+    for (size_t i = 0; i < COUNT_OF(category_names); i++) {
+        const char *name = category_names[i].name;
+        if (word.data[0] == name[0] && bytes_equal(word, bytes_of_text(name))) return 1U << i;
+    }
+    return 0;
+}
+
+static uint32_t category_bits(const struct command *command) {
+    uint32_t listed = 0, implied = 0;
+    const char *text = command->categories;
+    for (struct bytes word; take_word(&text, ' ', &word);)
+        listed |= category_bit(word);
+    if (has_word(command->categories, "=")) return listed;
+    for (size_t i = 0; i < COUNT_OF(category_names); i++)
+        if ((command->flags & category_names[i].implied_by) != 0) implied |= 1U << i;
+    if (!(command->flags & COMMAND_FAST)) implied |= category_bit(BYTES("slow"));
     /* EVAL_RO and its like are no reads to ACLs, as in Redis. */
-    if (is_implied && strcmp(name, "read") == 0) return !has_word(command->categories, "scripting");
-    if (is_implied) return true;
-    if (strcmp(name, "slow") == 0 && !(command->flags & COMMAND_FAST)) return true;
-    return has_word(command->categories, name);
+    uint32_t read = implied & category_bit(BYTES("read"));
+    if (read != 0 && has_word(command->categories, "scripting")) return (listed | implied) & ~read;
+    return listed | implied;
 }
 
 uint32_t command_categories(const struct command *command,
                             const char *categories[COMMAND_CATEGORIES_MAX]) {
     uint32_t count = 0;
-    for (size_t i = 0; i < COUNT_OF(category_names); i++) {
-        if (in_category(command, i)) categories[count++] = category_names[i].name;
-    }
+    for (uint32_t bits = category_bits(command); bits != 0; bits &= bits - 1)
+        categories[count++] = category_names[__builtin_ctz(bits)].name;
     return count;
 }
 
 bool command_has_category(const struct command *command, const char *category) {
-    for (size_t i = 0; i < COUNT_OF(category_names); i++)
-        if (strcmp(category_names[i].name, category) == 0) return in_category(command, i);
-    return false;
+    return (category_bits(command) & category_bit(bytes_of_text(category))) != 0;
 }
 
 uint32_t command_category_names(const char *names[COMMAND_CATEGORIES_MAX]) {

@@ -130,6 +130,7 @@ has_quotes() {
 drops_quotes() {
     local marker=$directory/variables-without-quotes
     [ -n "$directory" ] || return 1
+    ! is_memory_only || return 0
     [[ -e $marker ]] || { [[ ! -e $directory/node && -z $(configured include) ]] && touch "$marker" 2>/dev/null; }
 }
 
@@ -171,6 +172,8 @@ given_lines() {
 
 # configured PATTERN: prints the last value that the user gives to one of these directives.
 configured() { given_lines | sed -En "s/[\"']?\s*$//; s/^\s*($1)\s+[\"']?//Ip" | tail -n 1; }
+
+is_memory_only() { [[ $(configured raft-log) == [Nn][Oo] ]]; }
 
 first_existing() {
     local path
@@ -346,7 +349,7 @@ set_persistence() {
     # This selects the file to import. Bitnami's own redis.conf has the AOF on.
     if read_variable AOF_ENABLED; then
         if is_yes; then add_default appendonly yes; else add_default appendonly no; fi
-    elif [[ $volume == /bitnami/* && -z $config_file ]]; then
+    elif [[ $volume == /bitnami/* && -z $config_file ]] && ! is_memory_only; then
         add_default appendonly yes
     fi
     if read_variable RDB_POLICY_DISABLED && is_yes; then

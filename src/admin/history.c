@@ -61,6 +61,9 @@ const char *history_find_directory(const struct invocation *invocation, const st
                                    const struct view *view) {
     const char *directory = invocation_option(invocation, "--data-dir");
     const struct node *best = view_data_node(view);
+    if (directory == NULL && best->is_memory_only)
+        fail("restore a backup file instead",
+             "%s keeps its data only in memory, and has no history", best->name);
     if (directory == NULL) directory = local_directory(target, best);
     for (size_t i = 0; i < view->node_count && directory == NULL; i++)
         directory = local_directory(target, &view->nodes[i]);

@@ -46,6 +46,9 @@ void membership_open(struct membership *cluster, const struct invocation *invoca
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
         if (node->failure == FAILURE_NOT_ASKED)
             fail(failure_advice(node->failure), "this connection does not reach %s", node->name);
+        if (node->is_memory_only)
+            fail("for a cluster, run SAVE and restart it without raft-log no",
+                 "%s keeps its data only in memory, and cannot have other members", node->name);
         if (node->answer != NULL && answer_number(node->answer, "config_file_writable") < 0)
             fail(formatted("upgrade it, or %s", by_hand), "%s runs version %.*s, which is too old",
                  node->name, SPAN(node->version));

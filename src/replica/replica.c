@@ -5,6 +5,7 @@
 #include "base/table.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/search/search_internal.h"
+#include "src/replica/session/rights.h"
 #include "src/replica/shards/relay.h"
 #include "src/replica/state/task.h"
 #include "storages/core/scripts/scripts.h"

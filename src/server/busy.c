@@ -16,6 +16,7 @@
 #include "src/server/control/stop.h"
 #include "src/server/monitor/halt_log.h"
 #include "src/server/peer/watchdog.h"
+#include "src/server/persistence/final_dump.h"
 #include "src/server/persistence/marker_file.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/command/levels.h"
@@ -69,18 +70,23 @@ static void on_query_progress(void *driver) {
 static _Noreturn void exit_inside(const struct poll *poll, bool gives_up) {
     struct server *server = poll->server;
     const struct apply_marker *marker = &server->apply_marker;
-    gives_up = gives_up && poll->script->is_logged && marker->index > marker->completed_index;
+    bool is_stored = poll->script->is_logged && !config_is_memory_only(&server->config);
+    bool loses_data =
+        !gives_up && config_is_memory_only(&server->config) && final_dump_is_default(server);
+    gives_up = gives_up && is_stored && marker->index > marker->completed_index;
     apply_marker_abandon(&server->apply_marker, gives_up);
     marker_file_abandon(server);
     log_script(server, poll->script,
                gives_up ? "is still running. Exiting; the next start halts before it, and it is "
                           "skipped when every member has halted there"
-               : poll->script->is_logged ? "is still running. Exiting; the next start runs it again"
-                                         : "is still running. Exiting");
+               : loses_data
+                   ? "is still running. Exiting without a dump, so the later writes are lost"
+               : is_stored ? "is still running. Exiting; the next start runs it again"
+                           : "is still running. Exiting");
     listeners_close(server);
     daemon_remove_pid(&server->config);
     log_flush();
-    _exit(0);
+    _exit(loses_data ? 1 : 0);
 }
 
 static void plan_exit(struct server *server, bool at_once) {

@@ -122,7 +122,7 @@ static bool enter_directory(struct server *server, bool *is_created, struct buff
         buffer_append_format(error,
                              "can't use the data directory '%s': %s, or choose another --dir", dir,
                              file_error(done ? "." : dir, remedy).text);
-        if (writes && !own_files_have_node()) buffer_append_format(error, MEMORY_ONLY_HINT);
+        if (done && !own_files_have_node()) buffer_append_format(error, MEMORY_ONLY_HINT);
         return false;
     }
     if (getcwd(server->directory, sizeof(server->directory)) == NULL)
@@ -197,7 +197,7 @@ static bool check_disk_timeout(const struct config *config, struct buffer *error
 /* What would be refused if it said anything but what is so, says just that. */
 static bool is_without_effect(const struct config *config, enum config_id id) {
     bool is_so = (config_rows[id].flags & CONFIG_REFUSED) != 0;
-    return config_rows[id].note != NULL && config->values[id].given && !is_so &&
+    return config_note(config, id) != NULL && config->values[id].given && !is_so &&
            !config_is_unenforced(config, id);
 }
 
@@ -205,7 +205,7 @@ static bool is_without_effect(const struct config *config, enum config_id id) {
 static void log_directives_without_effect(const struct server *server) {
     bool told[CONFIG_ROW_COUNT] = {false};
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
-        const char *note = config_rows[id].note;
+        const char *note = config_note(&server->config, id);
         if (config_is_unenforced(&server->config, id))
             log_line(&server->log, LOG_LEVEL_WARNING, "Without effect: %s (%s)",
                      config_rows[id].name, note);
@@ -213,7 +213,7 @@ static void log_directives_without_effect(const struct server *server) {
         struct buffer names = {0};
         for (enum config_id other = id; other < CONFIG_ROW_COUNT; other++) {
             if (!is_without_effect(&server->config, other)) continue;
-            if (strcmp(config_rows[other].note, note) != 0) continue;
+            if (strcmp(config_note(&server->config, other), note) != 0) continue;
             told[other] = true;
             buffer_append_format(&names, "%s%s", names.size > 0 ? ", " : "",
                                  config_rows[other].name);

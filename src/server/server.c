@@ -625,5 +625,5 @@ int server_run(struct server *server) {
                  server->directory);
     }
     log_line(&server->log, LOG_LEVEL_WARNING, "Hamok is now ready to exit, bye bye...");
-    return server->event_loop->exit_status;
+    return server->has_lost_data ? 1 : server->event_loop->exit_status;
 }

@@ -272,6 +272,10 @@ static int judge_shard(struct verdict *verdict, const struct view *view, size_t 
 }
 
 static void judge_resources(struct verdict *verdict, const struct node *node) {
+    if (node->is_memory_only)
+        add(verdict, SEVERITY_NOTE,
+            "%s keeps its data only in memory (raft-log no): a restart loses all unsaved data",
+            node->name);
     bool is_full = node->memory == MEMORY_FULL;
     if (node->memory != MEMORY_OK)
         append(add(verdict, is_full ? SEVERITY_NO_WRITES : SEVERITY_DEGRADED,

@@ -112,6 +112,7 @@ static void read_answer(struct node *node, int64_t unix_seconds) {
     const struct answer *answer = node->answer;
     node->is_leader = has(answer, "raft_role", "leader");
     node->is_witness = has(answer, "raft_node_role", "witness");
+    node->is_memory_only = has(answer, "memory_only", "1");
     node->serves = has(answer, "raft_serves", "1");
     node->trouble = text_directive(buffer_bytes(&answer->status), "trouble");
     node->version = answer_field(answer, "hamok_version");

@@ -44,6 +44,7 @@ struct node {
     const char *error;
 
     bool is_leader, is_witness, is_voter;
+    bool is_memory_only;
     bool serves; /* by its own answer */
     enum node_state state;
     enum node_memory memory;

@@ -35,6 +35,8 @@ static const char *loading_error(struct replica *replica) {
         [REPLICA_RUNNING] = "LOADING Hamok is loading a snapshot",
     };
     if (replica->is_removed) return replica_removed_text;
+    if (replica->config.is_memory_only && replica->state < REPLICA_RUNNING)
+        return "LOADING Hamok is loading the dataset in memory";
     if (replica->state == REPLICA_DAMAGED)
         return add_reason(replica, "CLUSTERDOWN this node takes no part", replica->trouble);
     const struct replica_config *config = &replica->config;

@@ -68,6 +68,8 @@ void commands_transfer_leadership(struct command_call *call, uint32_t node);
 
 /* CLUSTER MEET, with at least two arguments. */
 void commands_cluster_meet(struct command_call *call);
+/* For a command that needs the Raft log: true after an error reply, if the node has none. */
+bool commands_refuse_if_memory_only(struct command_call *call, const char *advice);
 /* A backup has the users' password hashes, which ACL LIST shows too. */
 bool commands_may_read_users(const struct command_call *call);
 

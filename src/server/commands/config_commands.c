@@ -273,7 +273,7 @@ static const char *why_without_effect(const struct config *config, const struct 
         return "it applies only to a single node that was started with appendonly yes";
     if (id == CONFIG_IO_THREADS_ROW && !config_is_equal(config, wanted, id))
         return "it applies at the next start, after CONFIG REWRITE";
-    return config_rows[id].note;
+    return config_note(config, id);
 }
 
 /* Such a value is stored, because configuration tools repeat CONFIG SET until they read it back. */

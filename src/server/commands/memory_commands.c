@@ -3,6 +3,7 @@
 #include "src/server/commands/commands.h"
 #include "src/server/commands/module_list.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/state/process_memory.h"
 #include "storages/core/scripts/scripts.h"
 
 /* --- STATS ------------------------------------------------------------------------------------ */
@@ -16,7 +17,7 @@ static struct memory_facts look_at_memory(const struct command_call *call) {
     struct server *server = call_server(call);
     struct storages *storages = replica_storages(server->replica);
     struct memory_facts facts = {.peak = server->peak_memory, .startup = server->startup_memory};
-    memory_usage_read(&facts.usage);
+    process_memory_read_usage(server, &facts.usage);
     if (facts.peak < facts.usage.allocated) facts.peak = facts.usage.allocated;
     for (unsigned db = 0; db < storages_database_count(storages); db++)
         facts.keys += storages_db_size(storages, (uint8_t)db);

@@ -220,7 +220,9 @@ static const char *node_role(const struct node_figures *node) {
 static void print_headline(const struct page *page, struct buffer *out) {
     const struct identity *identity = &page->server->identity;
     buffer_append_format(out, "Node %u of %u%s: %s", identity->id, page->node_count,
-                         replica_is_witness(page->server->replica) ? " (witness)" : "",
+                         replica_is_witness(page->server->replica)      ? " (witness)"
+                         : config_is_memory_only(&page->server->config) ? " (memory only)"
+                                                                        : "",
                          status_state_name(page->server));
     if (page->is_up && replica_state(page->server->replica) == REPLICA_RUNNING) {
         buffer_append_format(out, ", %s", status_role_name(page->server));
@@ -534,6 +536,7 @@ static void fetch_snapshot(struct command_call *call) {
 
 static void run_snapshot(struct command_call *call) {
     struct server *server = call_server(call);
+    if (commands_refuse_if_memory_only(call, "use SAVE to write a dump")) return;
     if (replica_applied_index(server->replica) == 0) {
         reply_error(call->reply, "ERR there is nothing yet that a snapshot could hold");
         return;

@@ -345,7 +345,9 @@ static bool poll_add(struct task *task, struct command_call *call) {
 
 static void run_add(struct command_call *call) {
     struct addition addition;
-    if (!take_addition(call, &addition)) return;
+    if (commands_refuse_if_memory_only(call, "for a cluster, SAVE and restart without it") ||
+        !take_addition(call, &addition))
+        return;
     struct add_task *add = memory_allocate(sizeof(*add));
     *add = (struct add_task){
         .base = {.task = {.poll = poll_add, .release = release_change},

@@ -11,6 +11,7 @@
 #include "src/server/control/startup_driver.h"
 #include "src/server/control/witness.h"
 #include "src/server/peer/watchdog.h"
+#include "src/server/persistence/saver.h"
 #include "src/server/replication/source.h"
 #include "src/server/startup/setting_values.h"
 #include "src/server/state/memory_release.h"
@@ -117,6 +118,8 @@ static struct verdict admit_raft_set(const struct server *server, const struct c
         !registry_is_renamed(server->registry, "raft"))
         return not_allowed("ERR RAFT SET is disabled because CONFIG is renamed: edit the "
                            "configuration and restart the node, or use the admin-socket");
+    if (config_is_memory_only(&server->config)) /* It could turn cluster mode on. */
+        return not_allowed("ERR RAFT SET is disabled with raft-log no: use CONFIG SET");
     if (cluster_settings_are_held_back(server))
         return verdict_refuse(REASON_FEATURE_LEVEL, setting_older_member);
     return verdict_run();
@@ -140,6 +143,11 @@ static bool reads_stale_source(const struct server *server, const struct command
     const struct source_state *source = server_source(server);
     return reads && (source->phase == SOURCE_CONNECTING || source->phase == SOURCE_STOPPED ||
                      (source->phase == SOURCE_STREAMING && !source->is_linked));
+}
+
+static bool stops_writes(const struct server *server, const struct command *command) {
+    return saver_stops_writes(server) && needs_log(command) &&
+           (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0;
 }
 
 struct verdict commands_admit(struct session *session, const struct command *command) {
@@ -197,6 +205,10 @@ struct verdict commands_admit(struct session *session, const struct command *com
     if (UNLIKELY(server->write_refusal != NULL) && needs_log(command) &&
         !may_be_forwarded(session, command))
         return verdict_refuse(REASON_UNAVAILABLE, server->write_refusal);
+    if (UNLIKELY(server->has_failed_to_save) && client != NULL && stops_writes(server, command))
+        return verdict_refuse(REASON_UNAVAILABLE,
+                              "MISCONF the last background save has failed, so writes are refused: "
+                              "see the server log, or set stop-writes-on-bgsave-error no");
     if (UNLIKELY(!CONFIG_IS_ON(&server->config, REPLICA_SERVE_STALE_DATA)) && client != NULL &&
         reads_stale_source(server, command))
         return verdict_refuse(REASON_SOURCE, commands_master_down);

@@ -22,6 +22,14 @@ static bool refuse_if_partial(struct command_call *call) {
     return is_partial;
 }
 
+bool commands_refuse_if_memory_only(struct command_call *call, const char *advice) {
+    bool is_refused = config_is_memory_only(&call_server(call)->config);
+    if (is_refused)
+        reply_error_format(call->reply,
+                           "ERR this node keeps its data only in memory (raft-log no): %s", advice);
+    return is_refused;
+}
+
 static bool refuse_if_incomplete(struct command_call *call) {
     const char *error = storages_incomplete_error(call->storages);
     if (error != NULL) reply_error(call->reply, error);
@@ -107,6 +115,7 @@ static void run_lastsave(struct command_call *call) {
  */
 static void run_bgrewriteaof(struct command_call *call) {
     struct replica *replica = call_server(call)->replica;
+    if (commands_refuse_if_memory_only(call, "use BGSAVE to write a dump")) return;
     if (saver_is_rewriting(call_server(call)->saver)) {
         reply_error(call->reply, "ERR Background append only file rewriting already in progress");
         return;

@@ -1076,6 +1076,14 @@ int64_t config_maxmemory(const struct config *config) {
     return config_is_witness(config) ? 0 : CONFIG_NUMBER(config, MAXMEMORY);
 }
 
+const char *config_note(const struct config *config, enum config_id id) {
+    const char *note = config_rows[id].note;
+    if (note == NULL || !config_is_memory_only(config)) return note;
+    if (id == CONFIG_STOP_WRITES_ON_BGSAVE_ERROR_ROW) return NULL;
+    if (strcmp(note, CONFIG_NOTE_SNAPSHOT) == 0) return "dumps always have a checksum";
+    return strcmp(note, CONFIG_NOTE_LOG) == 0 ? "there is no append-only file" : note;
+}
+
 const char *config_why_unsynced(const struct config *config) {
     if (config_is_memory_only(config)) return "raft-log";
     return CONFIG_IS_ON(config, RAFT_FSYNC) ? NULL : "raft-fsync";

@@ -176,6 +176,8 @@ bool config_is_witness(const struct config *config);
 static inline bool config_is_memory_only(const struct config *config) {
     return !CONFIG_IS_ON(config, RAFT_LOG);
 }
+/* The row's note, as it applies to this node. */
+const char *config_note(const struct config *config, enum config_id id);
 /* The directive that keeps this node from ever syncing a write, or NULL. */
 const char *config_why_unsynced(const struct config *config);
 /* After all files and arguments: gives a witness its own defaults. */

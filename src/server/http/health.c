@@ -324,7 +324,11 @@ static struct health describe_healthy(const struct health_facts *facts) {
         buffer_append_format(&text, "Healthy: the cluster is serving");
         append_risk(&text, facts);
         take_summary(&health, &text);
-    } else if (facts->voters == 1)
+    } else if (facts->is_memory_only)
+        snprintf(health.summary, sizeof(health.summary),
+                 "Healthy: a single node is serving from memory only (raft-log no). A restart "
+                 "loses all unsaved data.");
+    else if (facts->voters == 1)
         snprintf(health.summary, sizeof(health.summary), "Healthy: a single node is serving.");
     else if (spare == 0)
         snprintf(health.summary, sizeof(health.summary),
@@ -712,6 +716,10 @@ struct health health_assess(const struct health_facts *facts) {
             "critical", "Writes are refused because the disk is full.",
             "Free disk space or enlarge the volume. Writes resume automatically.",
             "operate/disks.md"};
+    if (facts->stops_writes)
+        return (struct health){"critical", "Writes are refused because the last save has failed.",
+                               "Read the server log, fix the cause, and run BGSAVE.",
+                               "operate/disks.md"};
     if (facts->restore != HEALTH_RESTORE_NONE) return describe_restore(facts->restore);
     if (facts->full_memory != 0)
         return describe_memory(facts, facts->full_memory, "critical",

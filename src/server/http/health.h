@@ -43,7 +43,8 @@ struct health_facts {
     bool lacks_candidate; /* outage_is_due_to_priority() */
     enum health_source source;
     enum health_restore restore;
-    bool refuses_writes; /* for lack of disk space */
+    bool refuses_writes;               /* for lack of disk space */
+    bool is_memory_only, stops_writes; /* raft-log no; saver_stops_writes() */
     bool exceeds_memory_limit;
     bool cannot_store_level; /* in the file `node` */
     bool is_disk_low, is_out_of_memory, has_unenforced_maxmemory;

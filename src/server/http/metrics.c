@@ -600,6 +600,8 @@ static const struct metric metrics[] = {
     COUNTER("hamok_commands_skipped_total", "Commands skipped because they crash the server.",
             FIELD("raft_commands_skipped")),
 
+    GAUGE("hamok_memory_only", "1 with raft-log no: a restart loses all data that was not saved.",
+          FIELD("memory_only")),
     HISTOGRAM("hamok_log_fsync_duration_seconds", "Time to write and sync a group of log entries.", write_syncs),
     COUNTER("hamok_log_written_bytes_total", "Bytes appended to the Raft log.", FIELD("raft_log_append_bytes")),
     GAUGE("hamok_log_bytes", "The size of the Raft log's files.", FIELD("raft_log_bytes")),

@@ -277,6 +277,8 @@ static void put_health(const struct observation *now, const struct charts *chart
         .lacks_space = replica_lacks_space(server->replica),
         .files_are_deleted = replica_files_are_deleted(server->replica),
         .refuses_writes = server->write_refusal != NULL,
+        .is_memory_only = config_is_memory_only(&server->config),
+        .stops_writes = saver_stops_writes(server),
         .is_disk_low = now->volume.free_bytes < now->volume.size_bytes / DISK_LOW_DIVISOR,
         .is_out_of_memory = server->memory_control.refuses,
         .has_unenforced_maxmemory = is_far_above_maxmemory(server),
@@ -357,6 +359,7 @@ static void put_node(const struct observation *now, struct buffer *out) {
     put_text(out, "role", status_role_name(server));
     put_text(out, "node_role", status_node_role_name(now->readiness.is_witness));
     put_flag(out, "ready", now->readiness.is_ready);
+    put_flag(out, "memory_only", config_is_memory_only(&server->config));
     put_flag(out, "has_saved", saver_figures(server->saver)->has_saved);
     put_number(out, "time_ms", wall_clock_ms());
     put_number(out, "uptime_ms", (clock_us() - server->started_us) / 1000);

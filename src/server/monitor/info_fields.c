@@ -491,7 +491,7 @@ static uint64_t rewrite_in_progress(const struct info_facts *facts) {
 }
 
 static uint64_t rewrite_scheduled(const struct info_facts *facts) {
-    return saver_rewrites_next(facts->server->saver);
+    return saver_rewrites_next(facts->server->saver) && !config_is_memory_only(facts->config);
 }
 
 static uint64_t last_save_time(const struct info_facts *facts) {
@@ -524,6 +524,10 @@ static uint64_t saves(const struct info_facts *facts) {
     return replica_snapshot_status(facts->server->replica).made;
 }
 
+static uint64_t rdb_saves(const struct info_facts *facts) {
+    return config_is_memory_only(facts->config) ? save_figures(facts)->dumps : saves(facts);
+}
+
 static uint64_t last_copied_bytes(const struct info_facts *facts) {
     return save_figures(facts)->last_early_bytes;
 }
@@ -544,6 +548,7 @@ DEFINE_NUMBER(current_save_keys, saver_progress(facts->server->saver).keys)
 DEFINE_NUMBER(current_save_keys_taken, saver_progress(facts->server->saver).keys_taken)
 DEFINE_NUMBER(current_early_bytes, saver_progress(facts->server->saver).early_bytes)
 DEFINE_NUMBER(snapshot_memory, saver_progress(facts->server->saver).memory)
+DEFINE_NUMBER(memory_only, config_is_memory_only(facts->config))
 /* Clients conclude from it that they may send WAITAOF with numlocal. */
 DEFINE_NUMBER(aof_enabled, config_why_unsynced(facts->config) == NULL)
 
@@ -563,6 +568,13 @@ DEFINE_NUMBER(aof_size, snapshot_bytes(facts) + snapshot_log_bytes(facts))
 DEFINE_NUMBER(aof_buffer_length, journal_queued_bytes(replica_journal(facts->server->replica)))
 DEFINE_NUMBER(aof_is_writing, journal_is_writing(replica_journal(facts->server->replica)))
 DEFINE_NUMBER(rewrite_failures, save_figures(facts)->snapshot_failures)
+
+static void print_last_rewrite_seconds(const struct info_facts *facts, struct buffer *out) {
+    if (config_is_memory_only(facts->config))
+        buffer_append_format(out, "-1");
+    else
+        print_save_seconds(facts, out);
+}
 
 static void print_rewrite_seconds(const struct info_facts *facts, struct buffer *out) {
     if (rewrite_in_progress(facts))
@@ -612,7 +624,7 @@ static const struct info_field persistence_fields[] = {
     TEXT("rdb_last_bgsave_status", print_save_status),
     TEXT("rdb_last_bgsave_time_sec", print_save_seconds),
     TEXT("rdb_current_bgsave_time_sec", print_current_save_seconds),
-    NUMBER("rdb_saves", saves),
+    NUMBER("rdb_saves", rdb_saves),
     NUMBER("rdb_saves_consecutive_failures", save_failures),
     NUMBER("rdb_last_cow_size", last_copied_bytes),
     CONSTANT("rdb_last_load_keys_expired", "0", "a load keeps them, and the log expires them"),
@@ -628,11 +640,12 @@ static const struct info_field persistence_fields[] = {
     NUMBER("restore_total_bytes", restore_total_bytes),
     TEXT("restore_result", print_restore_result),
     TEXT("restore_error", print_restore_error),
+    NUMBER("memory_only", memory_only),
     NUMBER("aof_enabled", aof_enabled),
     TEXT("aof_fsync_policy", print_fsync_policy),
     NUMBER("aof_rewrite_in_progress", rewrite_in_progress),
     NUMBER("aof_rewrite_scheduled", rewrite_scheduled),
-    TEXT("aof_last_rewrite_time_sec", print_save_seconds),
+    TEXT("aof_last_rewrite_time_sec", print_last_rewrite_seconds),
     TEXT("aof_current_rewrite_time_sec", print_rewrite_seconds),
     TEXT("aof_last_bgrewrite_status", print_rewrite_status),
     NUMBER("aof_rewrites", saves),
@@ -1611,7 +1624,7 @@ static void gather_clients(struct info_facts *facts) {
 
 static void gather_memory(struct info_facts *facts) {
     gather_clients(facts);
-    memory_usage_read(&facts->memory);
+    process_memory_read_usage(facts->server, &facts->memory);
 }
 
 static void gather_cpu(struct info_facts *facts) {

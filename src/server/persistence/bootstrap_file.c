@@ -92,6 +92,8 @@ bool bootstrap_take_backup(struct server *server, const struct rdb_reader *reade
     struct bootstrap_plan *own = &server->bootstrap->own;
     struct bytes users;
     if (CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL) < LEVEL_OF_PARITY) return true;
+    /* As in Redis, each start takes its settings and users from its configuration alone. */
+    if (config_is_memory_only(&server->config)) return true;
     take_settings(own, reader, storages_settings(storages));
     own->restores_users = rdb_reader_find_pair(reader, BYTES(RDB_AUX_USERS), &users);
     if (own->restores_users && !storages_restore_users(storages, users)) return false;

@@ -3,6 +3,7 @@
 
 #include "src/replica/state/availability.h"
 #include "src/server/disk/known_dumps.h"
+#include "src/server/persistence/backup_writer.h"
 #include "src/server/persistence/saver.h"
 
 /* A snapshot may be unable to begin for a long time, for example during a full sync. */
@@ -19,11 +20,17 @@ bool final_dump_has_all_writes(const struct server *server) {
            figures->changes_at_save == replica_statistics(server->replica)->commands_changing;
 }
 
+static bool has_own_dump(const struct server *server) {
+    if (config_is_memory_only(&server->config))
+        return backup_writer_present_s(server) == saver_figures(server->saver)->last_save_s;
+    return known_dumps_judge(CONFIG_STRING(&server->config, DBFILENAME)) == DUMP_OWN;
+}
+
 /* As after SHUTDOWN SAVE, which saves while it can still return an error. */
 static bool is_current(const struct server *server) {
     const struct saver_figures *figures = saver_figures(server->saver);
     return figures->saves_finished > 0 && figures->last_save_error == ERROR_NONE &&
-           known_dumps_judge(CONFIG_STRING(&server->config, DBFILENAME)) == DUMP_OWN &&
+           has_own_dump(server) &&
            figures->saved_digest == storages_rolling_digest(replica_storages(server->replica));
 }
 
@@ -32,12 +39,13 @@ static bool can_save(const struct replica *replica) {
            (replica_outage(replica) != OUTAGE_OWN_DISK || replica_files_are_deleted(replica));
 }
 
-static bool fail(const struct server *server) {
+static bool fail(struct server *server) {
+    server->has_lost_data = config_is_memory_only(&server->config);
     log_line(&server->log, LOG_LEVEL_WARNING, "Shutdown: %s was not updated%s",
              CONFIG_STRING(&server->config, DBFILENAME),
-             config_is_memory_only(&server->config) || replica_files_are_deleted(server->replica)
-                 ? ""
-                 : ", but the Raft log has all data");
+             server->has_lost_data                        ? ", so the later writes are lost"
+             : replica_files_are_deleted(server->replica) ? ""
+                                                          : ", but the Raft log has all data");
     return true;
 }
 

@@ -270,7 +270,7 @@ static bool has_bad_library(struct import *import, bool is_backup) {
     return import->failed;
 }
 
-/* For the files of Redis and Valkey. True if it has failed. A restore never follows. */
+/* True if it has failed. A restore never follows. */
 static bool continue_as_replica(struct import *import) {
     if (restore_is_pending(import->server)) return false;
     last_run_note_import(import->server);
@@ -316,7 +316,10 @@ static bool finish_reading(struct import *import) {
     storages_need_modules(import->storages, rdb_reader_statistics(import->reader).modules);
     if (take_modules(import) || conflicts_with_cluster_mode(import)) return true;
     if (has_bad_library(import, rdb_reader_is_ours(import->reader))) return true;
-    if (!rdb_reader_is_ours(import->reader) && continue_as_replica(import)) return true;
+    /* A durable node's dump is a backup. Without a log, it is also how a replica restarts. */
+    bool may_follow =
+        !rdb_reader_is_ours(import->reader) || config_is_memory_only(&import->server->config);
+    if (may_follow && continue_as_replica(import)) return true;
     if (rdb_reader_is_of_redis_8(import->reader)) bootstrap_prefer_redis_8(import->server);
     take_slots(import);
     take_digest(import);

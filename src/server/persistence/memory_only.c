@@ -38,7 +38,7 @@ static bool refuse(const struct config *config, enum config_id id, struct buffer
     buffer_append_format(error, "%s can't be combined with %s ", selector(config),
                          config_rows[id].name);
     config_print(config, id, error);
-    buffer_append_format(error, ", which needs the Raft log in a writable directory");
+    buffer_append_format(error, ", which needs the Raft log: remove one of them");
     return false;
 }
 

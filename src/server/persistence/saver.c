@@ -222,7 +222,11 @@ static void end_save(struct saver *saver, enum error error) {
     figures->last_took_ms = (clock_us() - saver->began_us) / 1000;
     figures->began_ms = 0;
     figures->last_save_error = error;
+    if (error == ERROR_NONE || (error != ERROR_REFUSED && !saver->is_awaited))
+        saver->server->has_failed_to_save =
+            error != ERROR_NONE && config_is_memory_only(&saver->server->config);
     if (error == ERROR_NONE) {
+        figures->dumps++;
         figures->changes_at_save = saver->changes;
         figures->saved_digest = saver->digest;
         saver->counted_us = clock_us();
@@ -507,7 +511,13 @@ bool saver_is_saving(const struct saver *saver) {
 }
 
 bool saver_is_rewriting(const struct saver *saver) {
-    return saver_is_busy(saver) && !saver->is_saving;
+    return saver_is_busy(saver) && !saver->is_saving &&
+           !config_is_memory_only(&saver->server->config);
+}
+
+bool saver_stops_writes(const struct server *server) {
+    return server->has_failed_to_save && CONFIG_STRING(&server->config, SAVE)[0] != '\0' &&
+           CONFIG_IS_ON(&server->config, STOP_WRITES_ON_BGSAVE_ERROR);
 }
 
 bool saver_rewrites_next(const struct saver *saver) {
@@ -588,8 +598,10 @@ void saver_cron(struct saver *saver) {
     if (saver_is_busy(saver) || !replica_snapshot_may_begin(server->replica)) return;
     retry_failed_snapshot(saver);
     if (lacks_data(saver)) return;
-    if (saver->figures.save_failures > 0 &&
-        !has_paused(saver->failed_us, saver->figures.save_failures - 1))
+    unsigned failures = saver->figures.save_failures;
+    /* Writes that wait for a save must not wait for a long pause. */
+    if (failures > 0 &&
+        !has_paused(saver->failed_us, saver_stops_writes(server) ? 0 : failures - 1))
         return;
     uint64_t waited_s = (clock_us() - saver->counted_us) / 1000000;
     uint64_t changes =

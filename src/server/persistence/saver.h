@@ -38,6 +38,8 @@ bool saver_is_behind(const struct saver *saver);
 bool saver_is_saving(const struct saver *saver);
 /* A snapshot for the log's sake is. */
 bool saver_is_rewriting(const struct saver *saver);
+/* stop-writes-on-bgsave-error, which applies only where there is no Raft log. */
+bool saver_stops_writes(const struct server *server);
 /* Another one was asked for, and waits for the save's. */
 bool saver_rewrites_next(const struct saver *saver);
 /* Requires that no save is. The one that follows has all that was committed before.
@@ -74,6 +76,7 @@ struct saver_figures {
     uint64_t attempts;               /* so far, including those that were cancelled or restarted */
     uint64_t finished;               /* the number of the last attempt that succeeded or failed */
     enum error last_error;           /* of the last one */
+    uint64_t dumps;                  /* good saves */
     uint64_t saves_finished;         /* good and failed */
     enum error last_save_error;
     unsigned snapshot_failures, save_failures; /* in a row */

@@ -105,9 +105,8 @@ static bool tend_copy(struct server *server) {
     if (links->transfer_count == 0) links->uses_copy = !saver_release_copy(server->saver);
     uint64_t before = server->copy_bytes;
     server->copy_bytes = saver_copy_bytes(server->saver);
-    if (server->copy_bytes >= before) return false;
-    process_memory_measure(server);
-    return true;
+    if (server->copy_bytes != before) process_memory_measure(server);
+    return server->copy_bytes < before;
 }
 
 bool psync_tend(struct server *server) {

@@ -311,6 +311,14 @@ void process_memory_measure_indexes(struct server *server) {
 
 /* --- reporting -------------------------------------------------------------------------------- */
 
+void process_memory_read_usage(const struct server *server, struct memory_usage *usage) {
+    memory_usage_read(usage);
+    usage->allocated += server->copy_bytes;
+    usage->active += server->copy_bytes;
+    usage->resident += server->copy_bytes;
+    usage->resident_set += server->copy_bytes;
+}
+
 enum memory_condition server_memory_condition(const struct server *server) {
     const struct fullest_member *fullest = replica_fullest_member(server->replica);
     if (fullest->state == MEMORY_OPEN)

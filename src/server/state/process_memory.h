@@ -42,6 +42,9 @@ bool server_would_be_short(const struct server *server, uint64_t bytes);
 int64_t server_spare_memory(const struct server *server);
 /* With raft-log no: the limit for a snapshot thread's files in memory, at least 1. Otherwise 0. */
 uint64_t server_memory_for_files(const struct server *server);
+/* memory_usage_read(), and the file in memory, which neither the allocator nor the RSS includes. */
+struct memory_usage;
+void process_memory_read_usage(const struct server *server, struct memory_usage *usage);
 /* What counts for maxmemory. */
 uint64_t server_counted_memory(const struct server *server);
 /* Of compiled scripts, and the part of that which is kept however full the node is. */

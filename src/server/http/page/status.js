@@ -207,7 +207,7 @@ function memberRow(member, node) {
       isDown && member.silent_ms ? html("small", {}, `for ${duration(member.silent_ms)}`) : null),
     html("td", { class: member.role }, roleName(member)),
     memoryCell(member),
-    diskCell(member),
+    node.memory_only ? cell("Disk", "Memory only") : diskCell(member),
     cell("Lag", lag),
     cell("RTT", member.round_trip_us && !isDown ? micros(member.round_trip_us) : ""),
     cell("Version", member.version));
@@ -388,7 +388,7 @@ const CHARTS = [
   {
     title: "Disk", format: bytes, isBinary: true,
     note: (node) => (node.disk_size_bytes ? `${bytes(node.disk_free_bytes)} free of ${bytes(node.disk_size_bytes)}`
-      : ""),
+      : node.memory_only ? "not used: raft-log no" : ""),
     series: [["log_bytes", "Raft log"], ["snapshot_bytes", "Snapshot"]],
   },
 ];

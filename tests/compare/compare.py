@@ -86,11 +86,11 @@ def describe(steps, found, prompt):
 
 
 @contextlib.contextmanager
-def started(program, seed, reference_program="redis-server", focus=(), follower=False):
+def started(program, seed, reference_program="redis-server", focus=(), follower=False, arguments=()):
     """Starts both servers, and yields their Comparison. `focus`: shell patterns of the commands to call most."""
     with RedisServer(program=reference_program) as server:
         reference, _ = references.identify(server.address)
-        with nodes.Cluster(program, 3 if follower else 1, reference.hamok_arguments) as cluster:
+        with nodes.Cluster(program, 3 if follower else 1, [*reference.hamok_arguments, *arguments]) as cluster:
             node = nodes.follower(cluster) if follower else cluster[0]
             redis, ours = sides.Side("redis", server.address), sides.Side("hamok", node.address)
             commands = read_commands(redis.value)

@@ -15,8 +15,8 @@ SEQUENCES = 400
 LONG_SECONDS = 60
 
 
-def compare(seed, numbers):
-    with started(build.SERVER, seed) as comparison:
+def compare(seed, numbers, arguments=()):
+    with started(build.SERVER, seed, arguments=arguments) as comparison:
         for number in numbers:
             difference = comparison.run(number)
             check(difference is None, f"scripts/compare --seed {seed} --only {number}:\n{difference}")
@@ -25,6 +25,11 @@ def compare(seed, numbers):
 @pytest.mark.smoke
 def test_compare():
     compare(SEED, range(SEQUENCES))
+
+
+@pytest.mark.no_sanitizers
+def test_memory_only():
+    compare(SEED, range(SEQUENCES, SEQUENCES + 200), ["--raft-log", "no"])
 
 
 @pytest.mark.long

@@ -192,6 +192,14 @@ def test_warnings(directory):
     expect_warning(f"the data is in {directory}\nhamok-server", REDIS_DATA_DIR="missing")
 
 
+def test_memory_only_leaves_no_marker(directory):
+    directory.chmod(0o777)
+    before = sorted(directory.iterdir())
+    output, status = output_of(directory, ["--raft-log", "no"], REDIS_PASSWORD='"a b"')
+    check(status == 0 and "are dropped" in output, f"the quotes are dropped, as for any new node: {output}")
+    expect(sorted(directory.iterdir()), before, "the files")
+
+
 def run_shell(directory, command, **environment):
     """Runs as this user. Returns the output and the exit status."""
     environment = {"PATH": f"{directory}:{os.environ['PATH']}", "ENTRY": str(ENTRYPOINT), "SERVER": str(build.SERVER),

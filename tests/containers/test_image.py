@@ -123,6 +123,17 @@ def test_administration(engine):
     stop(container)
 
 
+def test_memory_only(engine):
+    """The root is read-only, and there is no volume. The second command is Argo CD's."""
+    for arguments, user in ((["--raft-log", "no"], None), (["--save", "", "--appendonly", "no"], REDIS)):
+        container = runtime.Container(engine.image, engine.host, arguments, user=user,
+                                      options=["--image-volume=ignore"])
+        await_fact(lambda: not container.is_running() or container.is_healthy(), f"{arguments} becomes healthy")
+        expect(engine.ask("INCR", "n"), 1, "a write")
+        check("memory_only:1" in engine.ask("INFO"), "INFO names the mode")
+        stop(container)
+
+
 def test_as_root(engine):
     volume, outside = engine.path(), engine.file("")
     volume.mkdir(0o700)

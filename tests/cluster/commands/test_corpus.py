@@ -1,4 +1,4 @@
-"""The whole corpus against our own server: one node, or a follower of three.
+"""The whole corpus against our own server: one node, one with raft-log no, or a follower of three.
 
 redis_8 runs with redis-compatibility 8, and expects the replies of Redis 8 and Valkey 9. modules has the same setting,
 and expects the replies of Redis's modules in tests/corpus/modules.
@@ -22,6 +22,9 @@ MARKS = {
     ("one", "redis_7"): [pytest.mark.smoke],
     ("one", "redis_8"): [pytest.mark.smoke, pytest.mark.no_sanitizers],
     ("one", "modules"): [pytest.mark.smoke],
+    ("memory", "redis_7"): [pytest.mark.full, pytest.mark.no_sanitizers],
+    ("memory", "redis_8"): LONG,
+    ("memory", "modules"): LONG,
     ("follower", "redis_7"): [pytest.mark.full, pytest.mark.heavy],
     ("follower", "redis_8"): LONG,
     ("follower", "modules"): [pytest.mark.full, pytest.mark.no_sanitizers],
@@ -31,7 +34,7 @@ MARKS = {
 def replays():
     for (kind, variant), marks in MARKS.items():
         for reference in VARIANTS[variant][2]:
-            is_repetition = kind == "follower" or (variant == "redis_8" and reference is references.REDIS_7)
+            is_repetition = kind != "one" or (variant == "redis_8" and reference is references.REDIS_7)
             for family in reference.families():
                 name = f"{kind}-{variant}-{family}"
                 is_pipelined = is_repetition and marks is not LONG and family not in NEVER_PIPELINED
@@ -43,6 +46,7 @@ def replays():
 @pytest.mark.parametrize("kind, variant, family, extra", list(replays()))
 def test_corpus(kind, variant, family, extra):
     options, arguments, _ = VARIANTS[variant]
-    with nodes.Cluster(build.SERVER, 1 if kind == "one" else 3, arguments) as cluster:
-        asked = cluster[0] if kind == "one" else nodes.follower(cluster)
+    arguments = [*arguments, "--raft-log", "no"] if kind == "memory" else arguments
+    with nodes.Cluster(build.SERVER, 3 if kind == "follower" else 1, arguments) as cluster:
+        asked = nodes.follower(cluster) if kind == "follower" else cluster[0]
         replay.replay(asked.address, [*options, *extra], [family])

@@ -2,6 +2,7 @@
 
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/command/old_help.h"
+#include "storages/core/keyspace/changes.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/publish.h"
 #include "storages/core/keyspace/state.h"
@@ -87,6 +88,14 @@ static void run_unsubscribe(struct command_call *call) {
         leave_one(call, kind, topic_key(table_at(subscriber->topics[kind], 0)));
 }
 
+/* Redis replicas and other shards get their messages from the apply. */
+static enum read_odds publish_likely_reads(const struct command_trial *trial) {
+    const struct storages *storages = trial->storages;
+    bool needs_apply = effects_are_on(storages) || storages->shards != NULL ||
+                       storages->settings.cluster_enabled != 0;
+    return needs_apply ? READS_UNLIKELY : READS_NOW;
+}
+
 static void run_publish(struct command_call *call) {
     const struct publish_relay *relay = &call->storages->emitter->relay;
     const struct shard_state *shards = call->storages->shards;
@@ -101,6 +110,10 @@ static void run_publish(struct command_call *call) {
     }
     reply_integer(call->reply,
                   (int64_t)emitter_publish(call->storages, call->args[1], call->args[2]));
+    if (!call->is_trial) return;
+    /* Only the log reaches the clients of other nodes. */
+    call->letters = (uint32_t)call->storages->outbox.count;
+    call->has_failed = !outbox_is_only_for(&call->storages->outbox, call->origin);
 }
 
 static void run_spublish(struct command_call *call) {
@@ -271,6 +284,7 @@ static const struct command emitter_commands[] = {
      .name = "publish",
      .scope = SCOPE_ALL_SHARDS,
      .run = run_publish,
+     .likely_reads = publish_likely_reads,
      .arity = 3,
      .place = COMMAND_LOG,
      .effect = EFFECT_UNLESS_FAILED,

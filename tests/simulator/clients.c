@@ -261,10 +261,11 @@ struct clients *clients_create(struct world *world) {
         client->think_us = 1000u << world_between(world, busiest, 9);
         /* Each node has somebody who writes in the end, those that join too. */
         uint32_t writers = world->fault_on[FAULT_members] ? MEMBERS_MAX : world->node_count;
-        client->watches = i >= writers && world_chance(world, 500);
+        bool must_listen = publishing_is_busy(world) && i >= writers && i < writers + 2;
+        client->watches = i >= writers && !must_listen && world_chance(world, 500);
         if (client->watches) client->think_us = 8000u << world_below(world, 4);
         client->listens = publishing_has_listeners(world) && !client->watches && i >= writers &&
-                          world_chance(world, 500);
+                          (must_listen || world_chance(world, 500));
         bool has_work = jobs_have_workers(world) || streams_have_workers(world);
         client->works = has_work && !client->watches && !client->listens && i >= writers &&
                         world_chance(world, 700);
@@ -1081,6 +1082,14 @@ static void send_to_node(struct world *world, struct client *client, struct buff
              (struct event){.kind = EVENT_TO_NODE, .connection = connection, .chunk = chunk});
 }
 
+/* Only a PUBLISH that follows no unanswered command can skip the log. */
+static bool publishes_alone(struct world *world, uint32_t index) {
+    const struct client *client = &world->clients->at[index];
+    return publishing_is_busy(world) && world->coordinator == NULL && client->waiting_count == 0 &&
+           !client->watches && !client->works && !client->is_guest &&
+           !counting_is_open(world, index) && world_chance(world, 600);
+}
+
 static void pipeline(struct world *world, uint32_t index) {
     struct clients *clients = world->clients;
     struct client *client = &clients->at[index];
@@ -1114,6 +1123,8 @@ static void pipeline(struct world *world, uint32_t index) {
         fill(world, client, &out);
     } else if (clients->stopped) {
         help_out(world, client, &out);
+    } else if (publishes_alone(world, index)) {
+        expect(client, WAITING_PUBLISH, publishing_ask(world, client->connection, &out));
     } else {
         uint32_t most = client->watches ? 2 : clients->pipeline_max;
         if (client->works && world->coordinator != NULL && most > 2) most = 2;

@@ -107,6 +107,7 @@ static void add_statistics(struct world *world, struct node *node) {
     figures->batches_revoked += statistics->batches_revoked;
     figures->batches_deferred += statistics->batches_deferred;
     figures->commands_withdrawn += statistics->commands_withdrawn;
+    figures->publish_direct += statistics->publish_direct;
     figures->reads_lease += statistics->reads_lease;
     figures->reads_index += statistics->reads_index;
     figures->reads_in_batch += statistics->reads_in_batch;

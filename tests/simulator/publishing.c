@@ -23,6 +23,7 @@ struct listener {
 
 struct publishing {
     uint32_t per_mille;
+    bool is_busy;
     struct news *news[CHANNELS];
     struct listener listeners[CLIENTS_MAX];
 };
@@ -31,6 +32,7 @@ void publishing_create(struct world *world) {
     struct publishing *publishing = memory_allocate_zeroed(sizeof(*publishing));
     world->publishing = publishing;
     if (world_chance(world, 400)) publishing->per_mille = (uint32_t)world_between(world, 20, 150);
+    publishing->is_busy = publishing->per_mille > 110;
     for (uint32_t i = 0; i < CHANNELS; i++)
         publishing->news[i] = news_create();
 }
@@ -47,6 +49,10 @@ bool publishing_is_wanted(struct world *world) {
 
 bool publishing_has_listeners(const struct world *world) {
     return world->publishing->per_mille > 0;
+}
+
+bool publishing_is_busy(const struct world *world) {
+    return world->publishing->is_busy;
 }
 
 /* --- publishers ----------------------------------------------------------------------------- */
@@ -121,7 +127,8 @@ void publishing_listen(struct world *world, uint32_t client, struct buffer *out)
     bool may_leave = members_may_leave(world, clients_node_of(world, client));
     if (is_idle) {
         if (!may_leave) subscribe(world, listener, out);
-    } else if (is_settled && !world->healed && world_chance(world, 30)) {
+    } else if (is_settled && !world->healed &&
+               world_chance(world, world->publishing->is_busy ? 150 : 30)) {
         unsubscribe(world, listener, out);
     }
 }

@@ -155,6 +155,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(rights_missed)                                                                               \
     X(transactions)                                                                                \
     X(messages_published)                                                                          \
+    X(publish_direct)                                                                              \
     X(messages_heard)                                                                              \
     X(subscription_events)                                                                         \
     X(rosters_compared)                                                                            \
@@ -935,6 +936,9 @@ void publishing_create(struct world *world);
 void publishing_destroy(struct world *world);
 bool publishing_is_wanted(struct world *world); /* now, by chance */
 bool publishing_has_listeners(const struct world *world);
+/* Two clients keep changing their subscriptions, so a leader's messages alternate between the log
+ * and direct delivery. */
+bool publishing_is_busy(const struct world *world);
 uint64_t publishing_ask(struct world *world, const struct connection *connection,
                         struct buffer *out);
 bool publishing_take(struct world *world, uint64_t message, const struct reply_value *value);

@@ -91,7 +91,7 @@ static bool compact_beyond(struct mix *mix, int node, long long index) {
     if (client == NULL) return false;
     /* A write would be refused if generated search indexes have used up maxmemory. */
     for (int i = 0; i < FILLERS_PER_SNAPSHOT; i++)
-        freeReplyObject(redisCommand(client, "PUBLISH filler %b", filler, sizeof(filler)));
+        freeReplyObject(redisCommand(client, "SPUBLISH filler %b", filler, sizeof(filler)));
     freeReplyObject(redisCommand(client, "RAFT SNAPSHOT"));
     redisFree(client);
     return false;

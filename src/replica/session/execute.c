@@ -76,7 +76,7 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     }
 
     /* Prepare the call. */
-    reply.is_read = !command_is_node_local(command) && !command->waits;
+    reply.is_read = !command_is_node_local(command) && !command->waits && command->id != ID_PUBLISH;
     note_compatibility(replica, &call);
     call.notes_reads = request->is_tracked;
     call.is_trial = request->is_trial;

@@ -1,10 +1,10 @@
 /* trials.c: answers commands that would change nothing as reads, without the log.
  *
- * These are a script that has only read lately, a write such as a failed SET NX (no_ops.h), and a
- * transaction of reads. A trial is a linearizable read (SAFETY 1 to 3): its client has nothing
- * outstanding, the state is current, and a due key sends it to the log. Without a lease, the state
- * is only a prediction. The command then stays in the query buffer until the node has applied a
- * read index, and is admitted again. */
+ * These are a script that has only read lately, a write such as a failed SET NX (no_ops.h), a
+ * transaction of reads, and a PUBLISH to this node's own clients. A trial is a linearizable read
+ * (SAFETY 1 to 3): its client has nothing outstanding, the state is current, and a due key sends it
+ * to the log. Without a lease, the state is only a prediction. The command then stays in the query
+ * buffer until the node has applied a read index, and is admitted again. */
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/run.h"
@@ -32,9 +32,19 @@ static bool could_be_refused(const struct replica *replica, const struct session
            (needs_memory && replica->free_memory.fullest.state != MEMORY_OPEN);
 }
 
+/* With its lease, the leader knows every confirmed subscription, and has delivered every committed
+ * message. A change of subscriptions that this node has received earlier must come first: many
+ * clients publish without awaiting the confirmation, a loading node confirms early, and a
+ * subscriber that has disconnected must not be counted. */
+static bool may_publish_directly(struct replica *replica) {
+    return replica->config.read_mode == REPLICA_READ_LEASE && replica_may_read_at_once(replica) &&
+           !proposer_changes_topics(&replica->proposer);
+}
+
 static enum read_odds odds_of(struct replica *replica, const struct session *session,
                               const struct request *request) {
     if (replica->state != REPLICA_RUNNING || replica->is_unloaded) return READS_UNLIKELY;
+    if (request->command->id == ID_PUBLISH && !may_publish_directly(replica)) return READS_UNLIKELY;
     struct command_trial trial = trial_of(replica, request);
     enum read_odds odds = request->command->likely_reads(&trial);
     if (UNLIKELY(odds == READS_UNSEEN))
@@ -113,7 +123,9 @@ bool session_try_as_read(struct replica *replica, struct session *session,
     trial.is_trial = true;
     bool is_answered = session_run(replica, session, &trial, false, 0);
     CHECK(storages_rolling_digest(replica->storages) == digest);
-    if (is_answered) {
+    if (is_answered && request->command->id == ID_PUBLISH) {
+        replica->statistics.publish_direct++;
+    } else if (is_answered) {
         count_read(replica);
     } else {
         statistics->keyspace_hits = hits;

@@ -86,6 +86,9 @@ enum command_record_id {
     RECORD_SCRIPTS_SOUGHT = 0xfff9,
 };
 
+/* Ids of pub/sub commands. */
+enum { ID_SUBSCRIBE = 600, ID_UNSUBSCRIBE, ID_PSUBSCRIBE, ID_PUNSUBSCRIBE, ID_PUBLISH };
+
 /* The one argument of RECORD_ALLOWANCE: i64 ceiling, i64 overshoot, u8 enum allowance_kind.
  * From LEVEL_OF_MEMORY_GATE on, a gate may follow (memory_gate.h). */
 enum { ALLOWANCE_ARGUMENT_SIZE = 17 };
@@ -192,6 +195,7 @@ struct batch {
     bool is_apart;         /* batch_create_apart() */
     bool awaited_leader;   /* it was open or in flight during an election */
     bool lacks_groups;     /* batch_drop_commands(): the records inside groups have only slots */
+    bool changes_topics;   /* a record may change the receivers of a PUBLISH */
     struct chunk *instead; /* given up: the empty batch of the same number; NULL while it is not */
 };
 

@@ -150,6 +150,13 @@ bool proposer_note_gap(struct proposer *proposer, uint64_t number, uint64_t now_
 
 /* --- dropping commands ------------------------------------------------------------------------ */
 
+bool proposer_changes_topics(const struct proposer *proposer) {
+    for (const struct batch *batch = proposer->oldest; batch != NULL; batch = batch->next)
+        if (batch->changes_topics) return true;
+    return (proposer->open != NULL && proposer->open->changes_topics) ||
+           (proposer->postponed != NULL && proposer->postponed->changes_topics);
+}
+
 size_t proposer_drop_commands(struct proposer *proposer) {
     size_t bytes = 0;
     for (struct batch *batch = proposer->oldest; batch != NULL; batch = batch->next)

@@ -82,6 +82,9 @@ struct batch *proposer_take_oldest(struct proposer *proposer);
  * true, for a resend, only now and then. */
 bool proposer_note_gap(struct proposer *proposer, uint64_t number, uint64_t now_us);
 
+/* Whether a batch that is not applied yet, sealed or not, may change subscriptions. */
+bool proposer_changes_topics(const struct proposer *proposer);
+
 /* --- dropping commands (consensus/held_writes.h) ---------------------------------------------- */
 
 static inline size_t proposer_held_bytes(const struct proposer *proposer) {

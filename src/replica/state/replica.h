@@ -780,6 +780,7 @@ void replica_get_repair(const struct replica *replica, struct replica_repair *re
     X(batches_deferred)                                                                            \
     X(commands_withdrawn)                                                                          \
     X(given_back)                                                                                  \
+    X(publish_direct)                                                                              \
     X(publish_relayed)                                                                             \
     X(publish_relay_dropped)                                                                       \
     X(commands_applied)                                                                            \

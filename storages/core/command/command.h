@@ -249,8 +249,8 @@ struct command {
     /* With COMMAND_BLOCKING: the option without which the command never blocks. NULL: it may always
      * block. Where it runs as a READ, it blocks on its client's node alone (waiters.h). */
     const char *waits_with;
-    /* LOG, or NULL: whether to try it as a READ first (command_call.is_trial). Only a script can
-     * give up such a trial. For other commands, this must prove that nothing changes. */
+    /* LOG, or NULL: whether to try it as a READ first (command_call.is_trial). Scripts and PUBLISH
+     * can give up such a trial. For other commands, this must prove that nothing changes. */
     enum read_odds (*likely_reads)(const struct command_trial *trial);
     uint64_t flags; /* enum command_flag */
     /* With COMMAND_MAY_REPLICATE, or NULL: true if its first argument names what writes nothing.

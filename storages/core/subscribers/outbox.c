@@ -144,6 +144,23 @@ static void begin_anew(struct outbox *outbox) {
     outbox->has_lost_notes = false;
 }
 
+static bool list_is_only_for(const char *list, uint64_t origin) {
+    for (uint64_t i = 0; i < load_u64(list); i++)
+        if (load_u64(list + sizeof(uint64_t) + i * RECEIVER_BYTES) != origin) return false;
+    return true;
+}
+
+bool outbox_is_only_for(const struct outbox *outbox, uint64_t origin) {
+    struct letter_record record;
+    for (size_t at = 0; at < outbox->letters.size; at += sizeof(record)) {
+        memcpy(&record, outbox->letters.data + at, sizeof(record));
+        if (record.origin == TO_LIST ? !list_is_only_for(outbox->lists.data + record.client, origin)
+                                     : record.origin != origin)
+            return false;
+    }
+    return true;
+}
+
 void outbox_take_back(struct outbox *outbox, uint32_t letters) {
     CHECK(letters <= outbox->count);
     outbox->count -= letters;

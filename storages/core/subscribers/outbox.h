@@ -91,6 +91,9 @@ void outbox_note_change(struct outbox *outbox, uint8_t db, struct bytes key, uin
 /* The last letter comes before all that were put in since there were `before`. */
 void outbox_advance(struct outbox *outbox, uint64_t before);
 
+/* Whether all receivers are clients of this origin. No letter may have been taken yet. */
+bool outbox_is_only_for(const struct outbox *outbox, uint64_t origin);
+
 /* Takes the last ones back: what wrote them will run again. */
 void outbox_take_back(struct outbox *outbox, uint32_t letters);
 

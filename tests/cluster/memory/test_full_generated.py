@@ -253,7 +253,7 @@ def fill_with_shape(client, shape, size):
 def is_compacted(node):
     """Only whole log files are removed, so it needs some more entries."""
     with Connection(node) as client:
-        pipeline(client, [["PUBLISH", "padding", "v" * 100_000]] * 40)
+        pipeline(client, [["SPUBLISH", "padding", "v" * 100_000]] * 40)
         expect(client.ask("SAVE"), "+OK", "SAVE")
         return int(client.info("raft_first_index")) > 20
 

@@ -30,6 +30,11 @@ class ShardFaults:
     async def linger(self):
         await asyncio.sleep(self.draw.choice((0, 0.5, 2, 6)))
 
+    @property
+    def logged_publish(self):
+        """A command that needs the log, but no key. Outside cluster mode, PUBLISH may skip the log."""
+        return "PUBLISH" if self.installation.is_in_cluster_mode else "SPUBLISH"
+
     async def others_go_on(self, victim):
         """They take writes, one of them leads, and their status pages name the victim."""
         others = [node for node in self.shard if node is not victim and not node.is_witness]
@@ -45,7 +50,7 @@ class ShardFaults:
             return found or [(await node.get("/leader"))[0] for node in others].count(200) != 1
 
         if others:
-            await self.installation.order(others, "PUBLISH", "probe", 1)
+            await self.installation.order(others, self.logged_publish, "probe", 1)
             await await_none(untrue_reports, f"{others} have a leader and report the failure of {victim}")
 
     async def fails_its_probe(self, node):
@@ -77,7 +82,7 @@ class ShardFaults:
         if "unsynced" in self.installation.features:
             # The oracles allow no lost write. One synced write must make all earlier ones durable.
             await self.installation.order(self.shard, "CONFIG", "SET", "appendfsync", "always")
-            await self.installation.order(self.shard, "PUBLISH", "probe", 1)
+            await self.installation.order(self.shard, self.logged_publish, "probe", 1)
         for node in self.shard:
             suspend(node)
         for node in self.shard:
@@ -113,7 +118,7 @@ class ShardFaults:
     async def hung_disk(self, node):
         await self.lab.ask(self.draw.choice(("hang", "freeze")), node.place)
         if not any(each.is_old for each in self.shard):  # The old release does not notice.
-            write = asyncio.ensure_future(self.draw.choice(self.shard[:2]).do("PUBLISH", "probe", 1))
+            write = asyncio.ensure_future(self.draw.choice(self.shard[:2]).do(self.logged_publish, "probe", 1))
             await self.fails_its_probe(node)
             await self.others_go_on(node)
             write.cancel()
@@ -131,7 +136,7 @@ class ShardFaults:
         was_reported = False
         for _ in range(100):
             await self.lab.ask("fill", node.place)  # This also takes the space that the node has freed.
-            reply = await writer.do("PUBLISH", "ballast", bytes(512 << 10))
+            reply = await writer.do(self.logged_publish, "ballast", bytes(512 << 10))
             was_reported |= await is_full()
             if isinstance(reply, Error) or not await node.is_ready():
                 break

@@ -84,7 +84,7 @@ static uint64_t packets_for(const char *line) {
 /* What nobody hears is not told in a hurry. */
 Test(deliveries, other_nodes_are_not_bothered, .init = begin, .fini = end) {
     exchange(subscriber, "SUBSCRIBE a\r\n", SUBSCRIBED);
-    static const char *const lines[] = {"SET key value\r\n", "PUBLISH b 1\r\n", "PUBLISH a 1\r\n"};
+    static const char *const lines[] = {"SET key value\r\n", "SPUBLISH b 1\r\n", "PUBLISH a 1\r\n"};
     uint64_t packets[COUNT_OF(lines)];
     for (size_t i = 0; i < COUNT_OF(lines); i++)
         packets[i] = packets_for(lines[i]);

@@ -290,3 +290,125 @@ Test(trials, a_blocked_stream_reader_on_a_follower_waits_for_no_heartbeat, .init
     box_client_close(&box, writer);
     box_client_close(&box, reader);
 }
+
+/* --- PUBLISH ---------------------------------------------------------------------------------- */
+
+#define SUBSCRIBE "SUBSCRIBE a\r\n"
+#define SUBSCRIBED "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n"
+#define PSUBSCRIBE "PSUBSCRIBE b*\r\n"
+#define PSUBSCRIBED "*3\r\n$10\r\npsubscribe\r\n$2\r\nb*\r\n:1\r\n"
+#define MESSAGE(text) "*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$1\r\n" text "\r\n"
+
+static uint64_t direct_messages(void) {
+    return replica_statistics(box.replicas[leader])->publish_direct;
+}
+
+Test(trials, only_a_message_for_the_leaders_own_clients_skips_the_log, .init = begin, .fini = end) {
+    struct box_client *publisher = replica_box_client(&box, leader);
+    struct box_client *near = replica_box_client(&box, leader);
+    struct box_client *far = replica_box_client(&box, leader % 3 + 1);
+    cr_expect(logs(far, "PUBLISH a 0\r\n", ":0\r\n"));
+    cr_expect_not(logs(publisher, "PUBLISH a 0\r\n", ":0\r\n"));
+    cr_assert(logs(near, SUBSCRIBE, SUBSCRIBED));
+    cr_assert(logs(far, PSUBSCRIBE, PSUBSCRIBED));
+    cr_expect_not(logs(publisher, "PUBLISH a 1\r\n", ":1\r\n"));
+    cr_expect(logs(publisher, "PUBLISH b 2\r\nPUBLISH a 3\r\n", ":1\r\n:1\r\n"));
+    cr_expect(logs(publisher, "SET k v\r\nPUBLISH a 4\r\n", "+OK\r\n:1\r\n"));
+    cr_expect(
+        logs(publisher, "MULTI\r\nPUBLISH a 5\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n:1\r\n"));
+    cr_expect(logs(publisher, "EVAL \"return redis.call('publish', 'a', 6)\" 0\r\n", ":1\r\n"));
+    cr_expect(
+        box_client_expect(&box, far, "*4\r\n$8\r\npmessage\r\n$2\r\nb*\r\n$1\r\nb\r\n$1\r\n2\r\n"));
+    cr_assert(logs(far, SUBSCRIBE, "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:2\r\n"));
+    cr_expect(logs(publisher, "PUBLISH a 7\r\n", ":2\r\n"));
+    cr_expect(box_client_expect(
+        &box, near, MESSAGE("1") MESSAGE("3") MESSAGE("4") MESSAGE("5") MESSAGE("6") MESSAGE("7")));
+    cr_expect(box_client_expect(&box, far, MESSAGE("7")));
+    cr_expect_eq(direct_messages(), 2);
+    box_client_close(&box, publisher);
+    box_client_close(&box, near);
+    box_client_close(&box, far);
+}
+
+Test(trials, a_message_does_not_overtake_a_change_of_subscriptions, .init = begin, .fini = end) {
+    static const char *const cases[][2] = {
+        {SUBSCRIBE, ":1\r\n"},
+        {"UNSUBSCRIBE\r\n", ":0\r\n"},
+        {"PSUBSCRIBE *\r\n", ":1\r\n"},
+        {"PUNSUBSCRIBE\r\n", ":0\r\n"},
+        {"WATCH k\r\nMULTI\r\n", ":0\r\n"},
+        {SUBSCRIBE "EXEC\r\n", ":1\r\n"},
+    };
+    struct box_client *publisher = replica_box_client(&box, leader);
+    struct box_client *subscriber = replica_box_client(&box, leader);
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        box_client_send(&box, subscriber, cases[i][0]);
+        (void)logs(publisher, "PUBLISH a 1\r\n", cases[i][1]);
+        cr_expect_not(logs(publisher, "PUBLISH a 1\r\n", cases[i][1]), "%s", cases[i][0]);
+    }
+    box_client_close(&box, subscriber);
+    cr_expect(logs(publisher, "PUBLISH a 1\r\n", ":0\r\n"));
+    box_client_close(&box, publisher);
+}
+
+Test(trials, a_message_does_not_wait_for_the_writes_of_other_clients, .init = begin, .fini = end) {
+    struct box_client *publisher = replica_box_client(&box, leader);
+    struct box_client *writer = replica_box_client(&box, leader);
+    box_client_send(&box, writer, "SET k v\r\n");
+    box_client_send(&box, publisher, "PUBLISH a 1\r\n");
+    cr_expect_eq(writer->session->queue.count, 1);
+    cr_expect(bytes_equal(buffer_bytes(&publisher->session->output), BYTES(":0\r\n")));
+    box_client_close(&box, publisher);
+    box_client_close(&box, writer);
+}
+
+/* The outbox keeps so many receivers as one list. */
+Test(trials, one_distant_receiver_among_many_needs_the_log, .init = begin, .fini = end) {
+    enum { NEAR = 3000 };
+    static struct box_client *near[NEAR];
+    struct box_client *publisher = replica_box_client(&box, leader);
+    struct box_client *far = replica_box_client(&box, leader % 3 + 1);
+    for (size_t i = 0; i < NEAR; i++) {
+        near[i] = replica_box_client(&box, leader);
+        box_client_send(&box, near[i], SUBSCRIBE);
+    }
+    cr_assert(box_client_expect(&box, near[NEAR - 1], SUBSCRIBED));
+    cr_expect_not(logs(publisher, "PUBLISH a 1\r\n", ":3000\r\n"));
+    cr_assert(logs(far, SUBSCRIBE, SUBSCRIBED));
+    cr_expect(logs(publisher, "PUBLISH a 2\r\n", ":3001\r\n"));
+    cr_expect(box_client_expect(&box, far, MESSAGE("2")));
+    cr_expect(box_client_expect(&box, near[NEAR - 1], MESSAGE("1") MESSAGE("2")));
+    for (size_t i = 0; i < NEAR; i++)
+        box_client_close(&box, near[i]);
+    box_client_close(&box, publisher);
+    box_client_close(&box, far);
+}
+
+static void check_deposed_leader(void (*configure)(struct replica_config *config)) {
+    replica_box_init(&box, 3);
+    box.configure = configure;
+    leader = replica_box_start(&box);
+    struct box_client *publisher = replica_box_client(&box, leader);
+    struct box_client *far = replica_box_client(&box, leader % 3 + 1);
+    box.cut[leader] = true;
+    struct replica *deposed = box.replicas[leader];
+    while (raft_has_lease(replica_raft(deposed), box.now_us))
+        replica_box_run(&box, MILLISECOND);
+    cr_assert_eq(raft_role(replica_raft(deposed)), RAFT_LEADER);
+    box_client_send(&box, publisher, "PUBLISH b 0\r\n");
+    cr_expect_eq(direct_messages(), 0);
+    box_client_send(&box, far, SUBSCRIBE);
+    cr_assert(box_client_expect(&box, far, SUBSCRIBED));
+    box_client_send(&box, publisher, "PUBLISH a 1\r\n");
+    box.cut[leader] = false;
+    cr_expect(box_client_expect(&box, publisher, ":0\r\n:1\r\n"));
+    cr_expect(box_client_expect(&box, far, MESSAGE("1")));
+    box_client_close(&box, publisher);
+    box_client_close(&box, far);
+    replica_box_clear(&box);
+}
+
+Test(trials, a_deposed_leader_logs_its_message) {
+    check_deposed_leader(NULL);
+    check_deposed_leader(read_locally);
+}

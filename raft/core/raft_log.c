@@ -8,7 +8,8 @@
 
 enum { FIRST_CAPACITY = 64, FIRST_TERM_CAPACITY = 8 };
 
-/* Entries of different chunks alternate, because each peer's entries arrive in its own. */
+/* Entries of different chunks alternate, because each peer's entries arrive in its own. An empty
+ * log keeps its last pin, without entries, because a single node's log empties after each write. */
 struct pin {
     const struct chunk *chunk;
     size_t entries;
@@ -22,16 +23,21 @@ static size_t held_bytes(struct entry entry) {
     return (entry_is_stub(entry) ? ENTRY_HEADER_SIZE : entry_size(entry.image)) + sizeof(entry);
 }
 
+static void remove_unused_pin(struct raft_log *log) {
+    if (log->pins != NULL && log->pinned_bytes == 0 && table_size(log->pins) > 0)
+        memory_release(table_remove(log->pins, 0));
+}
+
 static void add_entry(struct raft_log *log, struct entry entry) {
     if (log->pins == NULL) log->pins = table_create(pin_key, 0);
     struct pin *pin = table_get(log->pins, pin_key(&(struct pin){entry.chunk, 0}));
     if (pin == NULL) {
+        remove_unused_pin(log);
         pin = memory_allocate(sizeof(*pin));
         *pin = (struct pin){entry.chunk, 0};
         table_add(log->pins, pin);
-        log->pinned_bytes += entry.chunk->capacity;
     }
-    pin->entries++;
+    if (pin->entries++ == 0) log->pinned_bytes += entry.chunk->capacity;
     log->bytes += held_bytes(entry);
 }
 
@@ -39,8 +45,8 @@ static void release_entry(struct raft_log *log, struct entry entry) {
     uint32_t position = table_find(log->pins, pin_key(&(struct pin){entry.chunk, 0}));
     struct pin *pin = table_at(log->pins, position);
     if (--pin->entries == 0) {
-        memory_release(table_remove(log->pins, position));
         log->pinned_bytes -= entry.chunk->capacity;
+        if (log->pinned_bytes > 0) memory_release(table_remove(log->pins, position));
     }
     log->bytes -= held_bytes(entry);
     chunk_release(entry.chunk);
@@ -58,6 +64,7 @@ void raft_log_init(struct raft_log *log, const struct raft_log_base *base) {
 void raft_log_clear(struct raft_log *log) {
     for (size_t i = 0; i < log->count; i++)
         release_entry(log, log->entries[log->start + i]);
+    remove_unused_pin(log);
     table_destroy(log->pins);
     memory_release(log->entries);
     memory_release(log->terms);

@@ -86,7 +86,9 @@ void journal_want(struct journal *journal, struct journal_request *request,
                   enum journal_request_kind kind, const char *name) {
     CHECK(!request->is_wanted && !request->is_open);
     request->call.number = ++journal->request_count * JOURNAL_REQUEST_KINDS + kind;
-    snprintf(request->call.name, sizeof(request->call.name), "%s", name);
+    size_t size = strlen(name) + 1;
+    CHECK(size <= sizeof(request->call.name));
+    memcpy(request->call.name, name, size);
     request->is_wanted = true;
 }
 

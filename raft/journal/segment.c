@@ -1,9 +1,8 @@
 /* segment.c: both file headers share one shape: magic, format, size, owner, …, checksum. */
 #include "raft/journal/segment.h"
 
-#include <stdio.h>
-
 #include "base/hash.h"
+#include "base/number.h"
 
 enum { AT_FORMAT = 8, AT_SIZE = 12, AT_CLUSTER = 16, AT_NODE = 32, AT_FIELDS = 48 };
 enum { MAGIC_SIZE = 8, CHECKSUM_SIZE = 8, NAME_DIGITS = 10 };
@@ -69,10 +68,16 @@ enum error segment_header_read(struct bytes bytes, const struct segment_owner *o
     return ERROR_NONE;
 }
 
+/* Each write needs the name, so this avoids snprintf(). */
 void segment_name(char name[DISK_NAME_SIZE], uint64_t sequence) {
-    int length = snprintf(name, DISK_NAME_SIZE, "%s%0*llu", name_prefix, NAME_DIGITS,
-                          (unsigned long long)sequence);
-    CHECK(length > 0 && length < DISK_NAME_SIZE);
+    char digits[NUMBER_TEXT_MAX];
+    size_t prefix = sizeof(name_prefix) - 1, size = number_print_u64(digits, sequence);
+    size_t end = prefix + (size > NAME_DIGITS ? size : NAME_DIGITS);
+    CHECK(end < DISK_NAME_SIZE);
+    memcpy(name, name_prefix, prefix);
+    memset(name + prefix, '0', NAME_DIGITS);
+    memcpy(name + end - size, digits, size);
+    name[end] = '\0';
 }
 
 bool segment_name_read(const char *name, uint64_t *sequence) {

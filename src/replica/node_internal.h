@@ -21,6 +21,7 @@ struct open_operation {
 struct admin_requests {
     struct open_operation operations[OPERATIONS_MAX]; /* by number, modulo */
     uint64_t next_operation;
+    bool has_open; /* false: all operations are answered or free */
 };
 
 /* Pre-votes that the next tick answers (timers.c). */

@@ -141,14 +141,21 @@ static void tend_operation(struct replica *replica, struct open_operation *open)
 }
 
 void replica_tend_operations(struct replica *replica) {
-    for (uint32_t i = 0; i < OPERATIONS_MAX; i++)
-        tend_operation(replica, &replica->admin->operations[i]);
+    struct admin_requests *admin = replica->admin;
+    if (LIKELY(!admin->has_open)) return;
+    admin->has_open = false;
+    for (uint32_t i = 0; i < OPERATIONS_MAX; i++) {
+        struct open_operation *open = &admin->operations[i];
+        tend_operation(replica, open);
+        admin->has_open |= open->number != 0 && !open->answered;
+    }
 }
 
 uint64_t replica_operate(struct replica *replica, const struct replica_operation *operation) {
     uint64_t number = ++replica->admin->next_operation;
     replica->admin->operations[number % OPERATIONS_MAX] =
         (struct open_operation){.number = number, .operation = *operation};
+    replica->admin->has_open = true;
     return number;
 }
 

@@ -150,22 +150,32 @@ static void refuse_dropped_writes(struct replica *replica) {
     proposer_end_drop(&replica->proposer);
 }
 
+static void seal_turn(struct replica *replica) {
+    disk_watch_tend(replica);
+    replica_follow_own_clock(replica);
+    if (UNLIKELY(replica->proposer.has_dropped)) refuse_dropped_writes(replica);
+    contention_begin_retries(replica);
+    if (replica->paused.count > 0) replica_resume_paused(replica);
+    if (UNLIKELY(replica->remote != NULL)) gateway_tend(replica);
+    if (UNLIKELY(replica->deferral.is_holding)) deferral_pass_eviction(replica);
+    script_uses_tend(replica); /* before a batch that may evict those scripts */
+    if (replica_wants_to_seal(replica))
+        replica_seal(replica,
+                     results_waiter_class(replica, proposer_open_bytes(&replica->proposer)));
+}
+
+void replica_turn_seal(struct replica *replica, struct replica_moment moment) {
+    replica_begin_event(replica, moment);
+    if (UNLIKELY(replica->departing.count > 0)) replica_order_departures(replica);
+    if (replica->state == REPLICA_RUNNING) seal_turn(replica);
+}
+
 void replica_turn_end(struct replica *replica, struct replica_moment moment) {
     replica_begin_event(replica, moment);
     replica->announcements.sent_index = replica->announcements.queued_index;
     if (UNLIKELY(replica->departing.count > 0)) replica_order_departures(replica);
     if (replica->state == REPLICA_RUNNING) {
-        disk_watch_tend(replica);
-        replica_follow_own_clock(replica);
-        if (UNLIKELY(replica->proposer.has_dropped)) refuse_dropped_writes(replica);
-        contention_begin_retries(replica);
-        if (replica->paused.count > 0) replica_resume_paused(replica);
-        if (UNLIKELY(replica->remote != NULL)) gateway_tend(replica);
-        if (UNLIKELY(replica->deferral.is_holding)) deferral_pass_eviction(replica);
-        script_uses_tend(replica); /* before a batch that may evict those scripts */
-        if (replica_wants_to_seal(replica))
-            replica_seal(replica,
-                         results_waiter_class(replica, proposer_open_bytes(&replica->proposer)));
+        seal_turn(replica);
         replica->turn_had_input = false;
         replica->more_to_free = storages_free_some(replica->storages, FREED_BY_TURN);
         replica->more_to_free |= storages_build_slot_index(replica->storages, INDEXED_BY_TURN);
@@ -197,6 +207,17 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
     replica_trim_args(replica);
     replica->turn_begun = false;
     replica->turn_log_us = replica->snapshots.log_us;
+}
+
+static bool has_waiting_commands(const struct replica *replica) {
+    return replica->proposer.oldest != NULL || replica->proposer.open != NULL ||
+           replica->readers.count > 0 || replica->asking.count > 0 || replica->paused.count > 0;
+}
+
+bool replica_is_idle(const struct replica *replica) {
+    return replica->state == REPLICA_RUNNING && !has_waiting_commands(replica) &&
+           replica->departing.count == 0 && replica->remote == NULL &&
+           replica->shard_links == NULL && !storages_free_some(replica->storages, 0);
 }
 
 static uint64_t snapshots_or_reload_us(const struct replica *replica) {
@@ -255,8 +276,7 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     bool is_asked = replica->readers.count > 0 || replica->asking.count > 0;
     uint64_t soon = replica->ticked_us + (is_asked ? 2000 : READ_RETRY_US);
     if (replica->deferral.is_holding) soon = replica->ticked_us + 1000; /* for the next report */
-    bool busy = replica->proposer.oldest != NULL || replica->proposer.open != NULL || is_asked ||
-                replica->proposer.origin == 0 || replica->paused.count > 0 ||
+    bool busy = has_waiting_commands(replica) || replica->proposer.origin == 0 ||
                 replica->halt.is_blocked || replica->proposer.has_dropped;
     if (busy && soon < deadline) deadline = soon;
     uint64_t clock = replica_clock_deadline_us(replica);

@@ -327,10 +327,10 @@ static bool may_append_inline(const struct server *server) {
  * switches and two iterations. Returns whether it has. */
 static bool append_inline(struct server *server) {
     if (!may_append_inline(server)) return false;
-    marker_file_update(server);
-    note_vote_and_log(server);
     const struct disk_request *request = replica_next_disk(server->replica);
     if (request == NULL) return false;
+    marker_file_update(server);
+    note_vote_and_log(server);
     if (!disk_append_inline(server->disk, request)) {
         disk_submit(server->disk, request);
         return false;
@@ -361,6 +361,10 @@ static void end_turn(struct server *server) {
     /* This comes before the apply, so that an element popped for one of them is put back. */
     clients_note_leader(server);
     if (server->closing != NULL) clients_close_marked(server);
+    if (may_append_inline(server) && !replica_is_idle(server->replica)) {
+        replica_turn_seal(server->replica, server_moment(server));
+        (void)append_inline(server);
+    }
     enum flush_result flushed = FLUSHED_EVERYTHING;
     bool has_appended = false; /* an event, which replica_turn_end() has to follow */
     for (int round = 0; round < ROUNDS_MAX && flushed == FLUSHED_EVERYTHING; round++) {
@@ -369,7 +373,11 @@ static void end_turn(struct server *server) {
         has_appended = append_inline(server);
         if (has_appended) moment = server_moment(server);
         hand_out(server);
+        /* Sending replies resumes paused clients, and continues the server's own commands. */
+        bool is_last =
+            !has_appended && server->submissions == NULL && replica_is_idle(server->replica);
         flushed = flush_sessions(server, moment);
+        if (is_last && replica_is_idle(server->replica)) break;
     }
     if (UNLIKELY(free_memory_look_is_due(server, server->turn_began_us))) {
         manage_memory(server);

@@ -678,7 +678,14 @@ static void step(struct world *world, struct node *node) {
         }
         break;
     case PHASE_EARLY_EFFECTS:
-        if (!carry_out_one(world, node, EARLY_EFFECTS)) node->phase = PHASE_TURN_END;
+        if (carry_out_one(world, node, EARLY_EFFECTS)) break;
+        node->phase = may_append_inline(world, node) ? PHASE_EARLY_APPEND : PHASE_TURN_END;
+        if (node->phase == PHASE_EARLY_APPEND)
+            replica_turn_seal(node->replica, node_moment(world, node));
+        break;
+    case PHASE_EARLY_APPEND:
+        (void)append_inline(world, node);
+        node->phase = PHASE_TURN_END;
         break;
     case PHASE_TURN_END:
         if (world->memory == NULL) report_memory(world, node);

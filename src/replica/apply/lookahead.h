@@ -26,7 +26,7 @@ struct ahead {
     struct ahead_key keys[AHEAD_SIZE]; /* of record n at n % AHEAD_SIZE */
     struct bytes rest;                 /* the records not yet read */
     uint32_t next;                     /* the ordinal of the first of them */
-    uint32_t group;                    /* AHEAD_GROUP, or all records of a smaller batch */
+    uint32_t group;                    /* AHEAD_GROUP, or all of a smaller batch; 0: no prefetch */
     unsigned first_stage;              /* 3 until a key has_value, then 0 */
 };
 
@@ -36,7 +36,8 @@ static inline void ahead_begin(struct ahead *ahead, struct bytes body, uint32_t 
     ahead->next = 0;
     ahead->first_stage = 3;
     ahead->group = count > 0 && count < AHEAD_GROUP ? count : AHEAD_GROUP;
-    if (count == 2) ahead->group = 1; /* an allowance and one command */
+    /* One command, perhaps behind an allowance, has nothing to overlap its stalls with. */
+    if (count == 1 || count == 2) ahead->group = 0;
 }
 
 /* Reads the next group, and takes each group before it one stage further. */
@@ -45,6 +46,7 @@ void ahead_advance(struct replica *replica, struct ahead *ahead);
 /* Call before record `ordinal` runs. Its group and the next one then have all their stages done.
  * Returns the hash of the record's first argument, or 0 if that is unknown. */
 static inline uint64_t ahead_step(struct replica *replica, struct ahead *ahead, uint32_t ordinal) {
+    if (ahead->group == 0) return 0;
     if (ordinal % ahead->group == 0) {
         while (ahead->next < ordinal + ahead->group * (AHEAD_STAGES + 1))
             ahead_advance(replica, ahead);

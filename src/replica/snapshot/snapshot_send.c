@@ -292,9 +292,10 @@ bool replica_sender_is_busy(const struct replica *replica) {
     const struct snapshot_sender *sender = replica->sender;
     uint64_t now_us = replica->now.now_us;
     uint64_t bound_us = FED_MAX_US + replica->snapshots.size * FED_MAX_US_PER_BYTE;
+    if (LIKELY(now_us - sender->fed_since_us >= bound_us)) return false;
     uint64_t sent_us = last_witness_part_us(sender);
     if (sender->sent_us > sent_us) sent_us = sender->sent_us;
-    return sent_us != 0 && now_us - sent_us < FED_US && now_us - sender->fed_since_us < bound_us;
+    return sent_us != 0 && now_us - sent_us < FED_US;
 }
 
 void replica_sender_clear(struct replica *replica) {

@@ -69,14 +69,16 @@ const struct disk_request *replica_snapshots_request(struct replica *replica) {
     struct snapshots *snapshots = &replica->snapshots;
     if (snapshots->phase == REPLICA_SNAPSHOT_IDLE || snapshots->phase == REPLICA_SNAPSHOT_WRITING)
         remove_leftover(snapshots);
+    if (LIKELY(snapshots->queued_count == 0)) return NULL;
     /* In the order of asking: whoever reads ahead relies on it. */
     struct own_request *first = NULL;
     for (uint32_t slot = 0; slot < OWN_SLOTS; slot++) {
         struct own_request *own = &snapshots->requests[slot];
         if (own->queued && (first == NULL || own->order < first->order)) first = own;
     }
-    if (first == NULL) return NULL;
+    CHECK(first != NULL);
     first->queued = false;
+    snapshots->queued_count--;
     return &first->request;
 }
 

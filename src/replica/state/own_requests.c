@@ -9,6 +9,7 @@ void snapshots_request(struct snapshots *snapshots, uint32_t slot,
     *own = (struct own_request){
         .request = *request, .order = ++snapshots->order, .queued = true, .open = true};
     own->request.number = OWN_REQUESTS + slot;
+    snapshots->queued_count++;
 }
 
 void replica_own_request(struct replica *replica, uint32_t slot,

@@ -416,8 +416,14 @@ void replica_disk_completed(struct replica *replica, const struct disk_completio
 void replica_tick(struct replica *replica, struct replica_moment moment);
 /* Whether this node has sealed a batch that it has not applied yet. */
 bool replica_has_batch_in_flight(const struct replica *replica);
+/* Optional, before replica_turn_end(): only seals the batch. A driver that then completes its write
+ * at once needs no further turn for that event. */
+void replica_turn_seal(struct replica *replica, struct replica_moment moment);
 /* Ends the turn: seals the batch, applies what is left, sends and persists. */
 void replica_turn_end(struct replica *replica, struct replica_moment moment);
+/* True if no command of this node waits for anything. After replica_turn_end(), the driver then
+ * need not call that again when it has sent the replies. */
+bool replica_is_idle(const struct replica *replica);
 /* When replica_tick() is due at the latest. */
 uint64_t replica_deadline_us(const struct replica *replica);
 /* A clean stop: a last durable mark. Then drain disk requests until replica_is_stopped(). */

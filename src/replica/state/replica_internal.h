@@ -88,6 +88,7 @@ struct snapshots {
     enum replica_snapshot_phase phase;
     struct own_request requests[OWN_SLOTS];
     uint64_t order;                         /* of the newest of them */
+    uint32_t queued_count;                  /* of them that are not handed out yet */
     char *rooms[SNAPSHOT_READS];            /* that SLOT_CHECK reads into */
     enum error read_errors[SNAPSHOT_READS]; /* how they ended, while a file is checked */
     uint64_t read_sizes[SNAPSHOT_READS];

@@ -34,6 +34,7 @@ struct append_file {
     uint64_t start;    /* a multiple of BLOCK_SIZE */
     size_t used;
     bool has_news;     /* the buffer holds bytes that are not written */
+    bool is_padded;    /* the rest of the buffer's first block is zeros, except for a cell's seal */
     bool has_unsynced; /* something may be written and not durable */
 };
 
@@ -103,7 +104,7 @@ bool append_file_open(struct append_file *file, int directory, const char *name,
     file->has_unsynced |= sequence == 0 || sequence != file->sequence;
     file->sequence = sequence;
     file->start = file->used = 0;
-    file->has_news = false;
+    file->has_news = file->is_padded = false;
     file->syncs_by_write = is_known_to_sync(file->fd);
     choose_directness(file);
     return true;
@@ -162,12 +163,14 @@ static void seal_cell(struct append_file *file) {
  * unless it is full. `sync`: durable then. After a failure it holds the same bytes as before. */
 static bool write_once(struct append_file *file, bool sync) {
     size_t size = (file->used + BLOCK_SIZE - 1) / BLOCK_SIZE * BLOCK_SIZE;
-    memset(file->buffer + file->used, 0, size - file->used);
+    if (!file->is_padded || size > BLOCK_SIZE)
+        memset(file->buffer + file->used, 0, size - file->used);
     if (file->sequence != 0 && file->used % CELL_SIZE != 0) seal_cell(file);
     if (size > file->size - file->start) size = file->size - file->start;
     if (!write_blocks(file, size, sync)) return false;
     file->has_news = false;
     size_t kept = file->used % BLOCK_SIZE;
+    file->is_padded = kept > 0 && kept == file->used;
     memmove(file->buffer, file->buffer + file->used - kept, kept);
     file->start += file->used - kept;
     file->used = kept;
@@ -190,6 +193,7 @@ static bool move_to(struct append_file *file, uint64_t offset) {
     if (file->has_news && !write_out(file, false)) return false;
     file->start = offset / BLOCK_SIZE * BLOCK_SIZE;
     file->used = offset - file->start;
+    file->is_padded = false;
     if (file->used == 0) return true;
     ssize_t size;
     do {
@@ -268,6 +272,6 @@ bool append_file_cache(struct append_file *file, uint64_t offset, const struct b
         fits = append_file_put(file, offset, spans[i]);
     if (fits && write_once(file, false)) return true;
     file->used = used;
-    file->has_news = false;
+    file->has_news = file->is_padded = false;
     return false;
 }

@@ -39,7 +39,6 @@ static void note_offset(struct clock_warnings *logged, struct server *server) {
 
 static void note_error(struct clock_warnings *logged, struct server *server) {
     int64_t error_ms = replica_clock_error_ms(server->replica);
-    uint64_t now_us = clock_us();
     if (llabs(error_ms) < ERROR_MS) {
         if (logged->is_wrong)
             log_line(&server->log, LOG_LEVEL_NOTICE,
@@ -48,6 +47,7 @@ static void note_error(struct clock_warnings *logged, struct server *server) {
         logged->wrong_since_us = 0;
         return;
     }
+    uint64_t now_us = clock_us();
     if (logged->wrong_since_us == 0) logged->wrong_since_us = now_us;
     if (logged->is_wrong || now_us - logged->wrong_since_us < ERROR_US) return;
     logged->is_wrong = true;

@@ -121,6 +121,8 @@ uint64_t storages_expire(struct storages *storages, uint64_t max) {
 }
 
 int64_t storages_next_expiry_ms(const struct storages *storages) {
+    if (database_set_is_empty(&storages->spanned) && database_set_is_empty(&storages->dated))
+        return field_schedule_next_ms(storages);
     uint8_t db;
     const struct item *span = first_to_expire(storages, storages->spanned, false, &db);
     const struct item *date = first_to_expire(storages, storages->dated, true, &db);

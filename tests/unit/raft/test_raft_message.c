@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "base/table.h"
 #include "raft/core/message.h"
 #include "raft/core/raft_log.h"
 
@@ -267,6 +268,16 @@ Test(raft_log, counts_and_releases_the_chunks_that_small_entries_hold) {
     raft_log_compact(&log, 38);
     cr_expect_eq(log.pinned_bytes, 0);
     cr_expect_eq(shared->references, 1);
+    struct chunk *small = chunk_create(CHUNK_SIZE / 2);
+    struct chunk *const chunks[] = {shared, shared, small, shared};
+    for (size_t i = 0; i < COUNT_OF(chunks); i++) {
+        append_in(&log, chunks[i]);
+        cr_expect_eq(log.pinned_bytes, chunks[i]->capacity, "the log was empty");
+        raft_log_compact(&log, 39 + i);
+        cr_expect_eq(log.pinned_bytes, 0);
+        cr_expect_eq(table_size(log.pins), 1);
+    }
+    chunk_release(small);
     chunk_release(shared);
     raft_log_clear(&log);
 }

@@ -526,3 +526,18 @@ Test(replica_driver, asks_how_keys_are_used_on_other_nodes) {
     box_client_close(&box, client);
     replica_box_clear(&box);
 }
+
+Test(replica_driver, is_idle_only_while_no_command_waits) {
+    struct replica_box cluster;
+    uint32_t follower = replica_box_begin(&cluster, 3) % 3 + 1;
+    struct box_client *sender = replica_box_client(&cluster, follower);
+    static const char *const cases[][2] = {{"SET k v\r\n", "+OK\r\n"}, {"EXISTS k\r\n", ":1\r\n"}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        box_client_send(&cluster, sender, cases[i][0]);
+        cr_expect_not(replica_is_idle(cluster.replicas[follower]), "%s", cases[i][0]);
+        cr_assert(box_client_expect(&cluster, sender, cases[i][1]));
+        cr_expect(replica_is_idle(cluster.replicas[follower]), "%s", cases[i][0]);
+    }
+    box_client_close(&cluster, sender);
+    replica_box_clear(&cluster);
+}

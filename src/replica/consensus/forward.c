@@ -123,8 +123,8 @@ bool replica_wants_to_seal(const struct replica *replica) {
         break;
     }
     /* Without a sync or a round trip, a batch costs little more than that turn would. */
-    if (raft_members(replica->raft)->count == 1 && !journal_is_synced(replica->journal))
-        return true;
+    bool awaits_sync = journal_is_synced(replica->journal) && !replica->config.is_memory_only;
+    if (raft_members(replica->raft)->count == 1 && !awaits_sync) return true;
     return !replica->turn_had_input || replica->now.now_us - open->opened_us >= SEAL_GATHER_US;
 }
 

@@ -34,6 +34,7 @@ import instructions
 import latency
 import limited
 import manual
+import memory_only
 import modules
 import operations
 import peers
@@ -248,6 +249,7 @@ PARTS = {
     "witness": witness.measure_witness,
     "cloud": cloud.measure_cloud,
     "everysec": cloud.measure_everysec,
+    "memory-only": memory_only.measure_memory_only,
     "peers": peers.measure_peers,
     "etcd": consensus.measure_etcd,
     "latency": latency.measure_latency,
@@ -285,7 +287,8 @@ PARTS = {
 # The options that a part cannot run without. By default, such a part runs only if they are given.
 NEEDS = {"peers": ["--redis-8", "--valkey"], "etcd": ["--etcd"], "latency": ["--redis-8", "--valkey", "--etcd"],
          "workloads": ["--redis-8", "--valkey"], "vectors": ["--redis-8"], "fragmentation": ["--redis-8"],
-         "cloud": ["--valkey"], "everysec": ["--redis-8"], "broad": ["--redis-8", "--valkey"]}
+         "cloud": ["--valkey"], "everysec": ["--redis-8"], "memory-only": ["--redis-8"],
+         "broad": ["--redis-8", "--valkey"]}
 
 
 class Report:
@@ -425,11 +428,12 @@ def parse_options(arguments):
     parser.add_argument("--valkey", metavar="SERVER", help="the path of Valkey 9's server")
     parser.add_argument("--etcd", metavar="SERVER", help="the path of etcd 3.4 or later")
     parser.add_argument("--run-seconds", type=positive(float), default=1.0,
-                        help="workloads, workloads-iops, witness, peers, etcd, io-threads, standalone, everysec: the "
-                             "length of one run; it also scales broad, cloud, after-load, write-cache and disk-space")
+                        help="workloads, workloads-iops, witness, peers, etcd, io-threads, standalone, everysec, "
+                             "memory-only: the length of one run; it also scales broad, cloud, after-load, "
+                             "write-cache and disk-space")
     parser.add_argument("--keys", type=positive(int), default=KEYS,
                         help="peers, etcd, latency, io-threads, shards, migration, backup, standalone, everysec, "
-                             "after-load, write-cache: the number of keys; bulk-load: a third of it")
+                             "memory-only, after-load, write-cache: the number of keys; bulk-load: a third of it")
     parser.add_argument("--delay-us", type=positive(int), default=1000,
                         help="etcd, latency: the delay between nodes, in each direction")
     parser.add_argument("--latency-seconds", type=positive(float), default=20,

@@ -282,6 +282,10 @@
         "The data directory. Relative paths in other directives are resolved against it. Only "    \
         "one process can use it at a time.")                                                       \
     DIRECTIVE(DAEMONIZE, "Run in the background as a daemon.")                                     \
+    DIRECTIVE(EXIT_WITH_STDIN,                                                                     \
+        "Shut down when standard input ends, so that the node ends with the application that "     \
+        "started it. The input must be a pipe or a socket. The shutdown is that of SIGTERM, but "  \
+        "is never refused. A node that is stuck for 30 seconds exits with status 1.")              \
     DIRECTIVE(SUPERVISED,                                                                          \
         "The service manager to notify when the server is ready. With auto, it is detected from "  \
         "the environment.")                                                                        \

@@ -17,6 +17,7 @@
 #include "src/server/config/config_text.h"
 #include "src/server/config/daemon.h"
 #include "src/server/config/secret_files.h"
+#include "src/server/config/stdin_watch.h"
 #include "src/server/control/cluster_directives.h"
 #include "src/server/control/control.h"
 #include "src/server/control/witness.h"
@@ -319,6 +320,7 @@ static bool load_config(struct server *server, int count, char **arguments, stru
     bool is_valid = is_loaded && memory_only_select(config, error) && check_port(config, error) &&
                     check_timing(config, error) && check_disk_timeout(config, error) &&
                     witness_check_config(config, error) && cluster_directives_check(config, error);
+    is_valid = is_valid && stdin_watch_check(config, !server->only_checks, error);
     server->has_wrong_directive = !is_valid && !config->lacks_file;
     return is_valid;
 }
@@ -332,6 +334,7 @@ static bool start_in_directory(struct server *server, bool is_created, struct bu
         return false;
     }
     init_process_exit_on_signals(true);
+    if (!server->only_checks && !stdin_watch_start(config, error)) return false;
     crash_begin(&server->log);
     crash_set_enabled(CONFIG_IS_ON(config, CRASH_LOG_ENABLED));
     log_banner(server);

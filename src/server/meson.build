@@ -164,6 +164,7 @@ server_sources = files(
   'config/config_file.c',
   'config/daemon.c',
   'config/secret_files.c',
+  'config/stdin_watch.c',
   'control/anonymous_gate.c',
   'control/cluster_directives.c',
   'control/cluster_settings.c',

@@ -19,6 +19,7 @@
 #include "src/server/cluster/readiness.h"
 #include "src/server/cluster/shard_port.h"
 #include "src/server/commands/user_kill.h"
+#include "src/server/config/stdin_watch.h"
 #include "src/server/control/control.h"
 #include "src/server/control/startup_driver.h"
 #include "src/server/control/stop.h"
@@ -553,6 +554,11 @@ static void on_signal(struct ev_loop *loop, struct ev_signal *watcher, int event
     bool interrupts = watcher->signum == SIGINT;
     struct stop_options options = stop_options_of_signal(server, watcher->signum);
     const char *name = interrupts ? "SIGINT" : "SIGTERM";
+    if (stdin_watch_has_ended()) {
+        /* Ctrl-C signals the node and ends its application. That is one request, not two. */
+        if (server->stop_phase != STOP_NONE) return;
+        name = "the end of standard input";
+    }
     const char *reason = server_why_ignore_signal(server, options);
     if (reason != NULL) {
         log_line(&server->log, LOG_LEVEL_WARNING, "Not shutting down on %s: %s", name, reason);

@@ -20,6 +20,7 @@
 #include "src/server/commands/user_kill.h"
 #include "src/server/config/daemon.h"
 #include "src/server/config/log_arguments.h"
+#include "src/server/config/stdin_watch.h"
 #include "src/server/control/control.h"
 #include "src/server/control/secret_reload.h"
 #include "src/server/control/startup_driver.h"
@@ -386,6 +387,7 @@ bool server_open(struct server *server, struct buffer *error) {
     if (!open_process(server, error) || !open_configured_parts(server, error)) return false;
     if (server->only_checks) return finish_check(server, error);
     if (!open_identity(server, error)) return false;
+    (void)stdin_watch_report("STATUS=Starting", false);
     create_parts_before_replica(server);
     bool is_unfounded;
     if (!open_replica(server, &is_unfounded, error)) return false;

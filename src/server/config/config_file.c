@@ -237,6 +237,29 @@ static bool check_required_password(const struct config *config, struct buffer *
     return false;
 }
 
+static bool check_input_is_unwatched(const struct config *config, struct buffer *error) {
+    if (!CONFIG_IS_ON(config, EXIT_WITH_STDIN)) return true;
+    buffer_append_format(error, "exit-with-stdin cannot be combined with a configuration from "
+                                "standard input: use a file or arguments instead of '-'");
+    return false;
+}
+
+/* With exit-with-stdin the input does not end, so the arguments are checked before it is read. */
+static bool read_input(struct config *config, const struct config_validator *validator,
+                       struct buffer *error) {
+    struct config preview = {0};
+    config_init(&preview);
+    preview.system_memory = config->system_memory;
+    CONFIG_NUMBER(&preview, EXIT_WITH_STDIN) = CONFIG_NUMBER(config, EXIT_WITH_STDIN);
+    struct buffer ignored = {0}; /* The arguments are read again after the input. */
+    (void)read_arguments(&preview, validator, &ignored);
+    bool is_unwatched = check_input_is_unwatched(&preview, error);
+    buffer_clear(&ignored);
+    config_clear(&preview);
+    return is_unwatched && text_file_read_all(STDIN_FILENO, &startup.input) &&
+           read_whole(config, validator, &startup.input, "standard input", 1, error);
+}
+
 bool config_load(struct config *config, const struct config_validator *validator, int count,
                  char *const *arguments, struct buffer *path, struct buffer *error) {
     if (!read_defaults(config, validator, error)) return false;
@@ -252,28 +275,26 @@ bool config_load(struct config *config, const struct config_validator *validator
         count--;
         arguments++;
     }
-    bool done = true;
     for (int i = 0; i < count; i++)
         from_input |= strcmp(arguments[i], "-") == 0 && (i == 0 || i == count - 1);
     if (from_input) {
-        done = text_file_read_all(STDIN_FILENO, &startup.input) &&
-               read_whole(config, validator, &startup.input, "standard input", 1, error);
         bool first = strcmp(arguments[0], "-") == 0;
         count--;
         arguments += first ? 1 : 0;
     }
     /* As in Redis, the first name may stand without its dashes. */
-    if (done && count > 0 && strncmp(arguments[0], "--", 2) != 0 &&
+    if (count > 0 && strncmp(arguments[0], "--", 2) != 0 &&
         config_find(bytes_of_text(arguments[0])) == CONFIG_ROW_COUNT) {
         buffer_append_format(error,
                              "invalid argument '%s': usage: hamok-server [/path/to/redis.conf] "
                              "[--directive value …]",
                              arguments[0]);
-        done = false;
+        return false;
     }
-    if (!done) return false;
     lines_of_arguments(count, arguments, &startup.arguments);
+    if (from_input && !read_input(config, validator, error)) return false;
     if (!read_arguments(config, validator, error)) return false;
+    if (from_input && !check_input_is_unwatched(config, error)) return false;
     startup.directory = getcwd(NULL, 0);
     return check_required_password(config, error);
 }

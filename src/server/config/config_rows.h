@@ -91,6 +91,7 @@
       CONFIG_MUTABLE, NULL, CONFIG_PERCENT)                                                        \
     /* process */                                                                                  \
     X(DAEMONIZE, "daemonize", NULL, "no", 0, NULL, CONFIG_YES_NO)                                  \
+    X(EXIT_WITH_STDIN, "exit-with-stdin", NULL, "no", 0, NULL, CONFIG_YES_NO)                      \
     X(SUPERVISED, "supervised", NULL, "no", 0, NULL, CONFIG_CHOICE_OF(supervised))                 \
     X(PIDFILE, "pidfile", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                                      \
     X(LOGLEVEL, "loglevel", NULL, "notice", CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(log_level))     \

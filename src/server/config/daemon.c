@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/printable.h"
+#include "src/server/config/stdin_watch.h"
 #include "src/server/os/file_access.h"
 
 enum { SUPERVISED_UPSTART, SUPERVISED_SYSTEMD, SUPERVISED_AUTO, SUPERVISED_NO };
@@ -109,7 +110,7 @@ static bool wants_upstart(const struct config *config) {
 }
 
 bool daemon_is_supervised(const struct config *config) {
-    return wants_systemd(config) || wants_upstart(config);
+    return stdin_watch_has_library() || wants_systemd(config) || wants_upstart(config);
 }
 
 /* One datagram, as sd_notify() sends it; '@' begins an abstract address. */
@@ -130,7 +131,9 @@ static bool send_to_systemd(const char *state, int flags) {
 }
 
 void daemon_notify(const struct config *config, const struct log *log, const char *state) {
-    if (wants_systemd(config)) {
+    if (stdin_watch_has_library()) {
+        (void)stdin_watch_report(state, false);
+    } else if (wants_systemd(config)) {
         if (!send_to_systemd(state, 0))
             log_line(log, LOG_LEVEL_WARNING, "can't notify systemd of '%s': %s", state,
                      strerror(errno));
@@ -140,12 +143,13 @@ void daemon_notify(const struct config *config, const struct log *log, const cha
 }
 
 bool daemon_send_status(const struct config *config, struct bytes text) {
-    if (!wants_systemd(config)) return false;
+    if (!stdin_watch_has_library() && !wants_systemd(config)) return false;
     struct buffer state = {0};
     buffer_append_format(&state, "STATUS=");
     printable_append(&state, text);
     buffer_append_byte(&state, '\0');
-    bool is_sent = send_to_systemd(state.data, MSG_DONTWAIT);
+    bool is_sent = stdin_watch_has_library() ? stdin_watch_report(state.data, true)
+                                             : send_to_systemd(state.data, MSG_DONTWAIT);
     buffer_clear(&state);
     return is_sent;
 }

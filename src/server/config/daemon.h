@@ -17,8 +17,8 @@ void daemon_report(int report, struct bytes error, const char *log_path);
 void daemon_write_pid(const struct config *config, const struct log *log);
 void daemon_remove_pid(const struct config *config);
 
-/* supervised: tells systemd (NOTIFY_SOCKET) or upstart (UPSTART_JOB). `state` as in sd_notify:
- * "READY=1". False if nobody supervises in the configured way. */
+/* supervised: tells libhamok, systemd (NOTIFY_SOCKET) or upstart (UPSTART_JOB). `state` as in
+ * sd_notify: "READY=1". False if nobody supervises in the configured way. */
 bool daemon_is_supervised(const struct config *config);
 void daemon_notify(const struct config *config, const struct log *log, const char *state);
 /* Sets the text that systemctl status shows. Never waits; returns whether it was sent. */

@@ -12,6 +12,7 @@
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/status.h"
 #include "src/server/config/daemon.h"
+#include "src/server/config/stdin_watch.h"
 #include "src/server/control/control.h"
 #include "src/server/persistence/final_dump.h"
 #include "src/server/sentinel/sentinel.h"
@@ -207,6 +208,7 @@ struct stop_options stop_options_of_signal(const struct server *server, int numb
 }
 
 const char *server_why_ignore_signal(const struct server *server, struct stop_options options) {
+    if (stdin_watch_has_ended()) return NULL;
     options.failover = false;
     return server_why_not_stop(server, options);
 }
@@ -341,6 +343,7 @@ bool server_serve_on(struct server *server) {
 bool server_tend_stop(struct server *server) {
     enum stop_phase phase = server->stop_phase;
     if (phase == STOP_NONE || phase == STOP_CLOSING) return false;
+    stdin_watch_postpone_exit(); /* A large dump may take minutes. */
     uint64_t now_us = clock_us();
     bool is_over = now_us >= server->stop->deadline_us;
     if (phase == STOP_HANDING_OVER && (is_over || may_stop_serving(server, now_us)))

@@ -1,0 +1,108 @@
+/* stdin_watch.c: see stdin_watch.h. */
+#include "src/server/config/stdin_watch.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "src/server/os/thread.h"
+
+enum { STUCK_SECONDS = 30 };
+
+/* The thread outlives the configuration. */
+static struct {
+    char library_socket[sizeof(struct sockaddr_un)]; /* empty without libhamok */
+    _Atomic bool has_ended;
+    _Atomic int waited_seconds;
+} watch;
+
+static bool input_is_pipe_or_socket(void) {
+    struct stat status;
+    return fstat(STDIN_FILENO, &status) == 0 &&
+           (S_ISFIFO(status.st_mode) || S_ISSOCK(status.st_mode));
+}
+
+bool stdin_watch_check(const struct config *config, bool will_run, struct buffer *error) {
+    if (!CONFIG_IS_ON(config, EXIT_WITH_STDIN)) return true;
+    if (CONFIG_IS_ON(config, DAEMONIZE))
+        buffer_append_format(error, "exit-with-stdin cannot be combined with daemonize, because a "
+                                    "daemon closes its standard input: set daemonize no");
+    else if (will_run && !input_is_pipe_or_socket())
+        buffer_append_format(error, "exit-with-stdin needs a pipe or a socket as standard input: "
+                                    "start the server with one, and keep its other end open");
+    else
+        return true;
+    return false;
+}
+
+/* The application may have made the descriptor non-blocking. */
+static void await_end_of_input(void) {
+    char ignored[4096];
+    for (;;) {
+        ssize_t count = read(STDIN_FILENO, ignored, sizeof(ignored));
+        if (count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR)) return;
+        if (count < 0) (void)poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, -1);
+    }
+}
+
+/* A killed application cannot do this. A starting node may create the socket between the calls. */
+static void remove_library_directory(void) {
+    char directory[sizeof(watch.library_socket)];
+    char *last_slash = strrchr(memcpy(directory, watch.library_socket, sizeof(directory)), '/');
+    if (last_slash == NULL) return;
+    *last_slash = '\0';
+    for (int attempt = 0; attempt < 2; attempt++) {
+        (void)unlink(watch.library_socket);
+        if (rmdir(directory) == 0) return;
+    }
+}
+
+/* The exit is like a crash, which loses no acknowledged write. It is not logged, because the server
+ * log may be what blocks the event loop. */
+static void *run(void *argument) {
+    (void)argument;
+    await_end_of_input();
+    if (stdin_watch_has_library()) remove_library_directory();
+    watch.has_ended = true;
+    (void)kill(getpid(), SIGTERM);
+    while (watch.waited_seconds++ < STUCK_SECONDS)
+        (void)poll(NULL, 0, 1000);
+    _exit(1);
+}
+
+bool stdin_watch_start(const struct config *config, struct buffer *error) {
+    if (!CONFIG_IS_ON(config, EXIT_WITH_STDIN)) return true;
+    if (getenv("HAMOK_LIBRARY") != NULL)
+        snprintf(watch.library_socket, sizeof(watch.library_socket), "%s",
+                 CONFIG_STRING(config, UNIXSOCKET));
+    pthread_t thread;
+    if (thread_start_small(&thread, "hamok-stdin", run, NULL)) return true;
+    buffer_append_format(error, "can't start the thread for exit-with-stdin");
+    return false;
+}
+
+bool stdin_watch_has_ended(void) {
+    return watch.has_ended;
+}
+
+void stdin_watch_postpone_exit(void) {
+    watch.waited_seconds = 0;
+}
+
+bool stdin_watch_has_library(void) {
+    return watch.library_socket[0] != '\0';
+}
+
+/* A Unix socket counts as writable only while three quarters of its buffer are free. */
+bool stdin_watch_report(const char *message, bool is_optional) {
+    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLOUT};
+    if (!stdin_watch_has_library() || (is_optional && poll(&input, 1, 0) != 1)) return false;
+    return send(STDIN_FILENO, message, strlen(message), MSG_DONTWAIT | MSG_NOSIGNAL) >= 0;
+}

@@ -24,7 +24,6 @@ emulated_exec = static_library('emulated_exec', 'emulated_exec.c',
   c_args: '-DHAMOK_EMULATOR="@0@"'.format(meson.project_build_root() / 'run'))
 criterion = declare_dependency(dependencies: [dependency('criterion'), no_certificates, fast_link],
   link_whole: meson.is_cross_build() ? emulated_exec : [], include_directories: root)
-hiredis = dependency('hiredis')
 jemalloc = meson.get_compiler('c').find_library('jemalloc', required: false)
 
 subdir('harness')

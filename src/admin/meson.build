@@ -13,7 +13,7 @@ admin_core_lib = static_library('admin_core',
   include_directories: root, override_options: cold_options)
 admin_core = declare_dependency(link_with: admin_core_lib, dependencies: base)
 
-admin_dependencies = [admin_core, dependency('hiredis'), openssl, threads]
+admin_dependencies = [admin_core, hiredis, openssl, threads]
 admin = declare_dependency(dependencies: admin_dependencies, link_with: static_library('admin',
   'command.c',
   'connection.c',

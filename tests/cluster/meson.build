@@ -10,3 +10,7 @@ executable('tests', [
   dependencies: harness, override_options: quickly)
 
 executable('rdb_tool', 'storage/rdb_tool.c', dependencies: [storages, jemalloc, fast_link])
+
+# Only for the linter. The test compiles it against the installed library.
+static_library('instance', 'embedding/instance.c', include_directories: '../../src/library', dependencies: hiredis,
+  build_by_default: false)

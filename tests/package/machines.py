@@ -179,6 +179,12 @@ def package_of_build():
                stdout=subprocess.PIPE, text=True).stdout.strip()
 
 
+def library_packages(package):
+    """scripts/package puts them beside the server's."""
+    folder, name = os.path.split(package)
+    return [os.path.join(folder, name.replace("hamok-server", other)) for other in ("libhamok0", "libhamok-dev")]
+
+
 def prepare():
     """Returns the package, a working directory, and a system with the package installed.
 

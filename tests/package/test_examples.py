@@ -9,8 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness.examples import Section, check_recovery
+from harness.checks import check
+from harness.examples import Section, check_recovery, check_step, run_in_terminal
 from harness.waits import await_fact
+from package.machines import System, library_packages
 from package.sites import Site
 
 pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, pytest.mark.isolated("installed"), pytest.mark.starts_first]
@@ -39,6 +41,19 @@ def test_single_node(prepared):
     site.follow(BACKUP, "Restore a single node")
     site.expect("a", FILL, "(nil)")
     site.follow(BACKUP, "Export a stopped node's data")
+
+
+def test_libhamok(prepared):
+    package, work, installed = prepared
+    system = System(work, "library", installed.root)
+    check(all(map(system.install, library_packages(package))), "the library's packages can be installed")
+    check(system.run("man", "--where", "hamok_start"), "a function's name finds the man page")
+    check(system.run("sh", "-c", "test $(pkg-config --variable=prefix hamok) = /usr"), "pkg-config has the prefix")
+    section = Section("docs/start/hamok-library.md", "Quick start")
+    system.write("map.c", *section.blocks("c"))
+    for step in section.steps():
+        check_step(step, lambda command: run_in_terminal(system.inside("bash", "-ec", command),
+                                                         env={"PATH": "/usr/sbin:/usr/bin"}))
 
 
 def test_migration(prepared):

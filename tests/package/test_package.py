@@ -11,7 +11,7 @@ import pytest
 
 from harness import build
 from harness.checks import check, expect
-from package.machines import CONF, UNIT, Machine, run
+from package.machines import CONF, UNIT, Machine, library_packages, run
 
 pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, pytest.mark.isolated("installed"), pytest.mark.starts_first]
 
@@ -91,7 +91,7 @@ def test_lintian(prepared):
     """The package that is made of the build under test is not compressed."""
     exceptions = "uses-no-compression-for-control-tarball,uses-no-compression-for-data-tarball"
     done = subprocess.run(["lintian", "--allow-root", "--fail-on", "error,warning", "--suppress-tags", exceptions,
-                           prepared[0]], capture_output=True, text=True, check=False)
+                           prepared[0], *library_packages(prepared[0])], capture_output=True, text=True, check=False)
     check(done.returncode == 0, done.stdout + done.stderr)
 
 

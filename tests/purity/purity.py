@@ -21,6 +21,7 @@ DIRECTIONS = {
     "src/sentinel": ["resp", "base"],
     "src/admin/core": ["base"],
     "src/admin": ["src/admin/core", "base"],
+    "src/library": [],
     "src": ["src/replica", "src/sentinel", "src/lua", "storages", "resp", "raft", "base"],
     "storages": ["resp", "base"],
     "resp": ["base"],

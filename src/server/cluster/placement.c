@@ -116,10 +116,11 @@ static enum outcome find_self(const struct server *server, struct host_table *ho
         placement->own = found == 1 ? placement->list[placement->self] : announced;
         return OUTCOME_FOUND;
     }
-    buffer_append_format(error,
-                         "%s address in --cluster belongs to this node: specify its address with "
-                         "--announce host:port",
-                         found == 0 ? "no" : "more than one");
+    buffer_append_format(error, "%s address in --cluster belongs to this node: %s",
+                         found == 0 ? "no" : "more than one",
+                         config_own_port(&server->config) == 0
+                             ? "set --port to the port of its address"
+                             : "specify its address with --announce host:port");
     return OUTCOME_WRONG;
 }
 

@@ -20,7 +20,7 @@ static const uint64_t burst_us = (uint64_t)REJOIN_BURST * REJOIN_INTERVAL_US;
 
 /* A leaky bucket. It follows the log, so it also counts the nodes that other members admit. */
 void rejoin_count_ids(struct replica *replica) {
-    if (replica->state != REPLICA_RUNNING || !raft_members_are_committed(replica->raft)) return;
+    if (!raft_members_are_committed(replica->raft)) return;
     struct id_rate *rate = &replica->membership->id_rate;
     uint32_t last_id = raft_members(replica->raft)->last_id;
     bool is_new = rate->last_id != 0 && rate->last_id != last_id &&

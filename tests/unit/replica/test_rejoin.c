@@ -43,8 +43,10 @@ static void expect_refused(struct replica_box *box, const struct rejoin_request 
                            enum rejoin_obstacle obstacle) {
     uint64_t index = raft_members_index(box->replicas[1]->raft);
     struct rejoin_step step = advance(box, 1, request);
-    cr_expect_eq(step.action, REJOIN_JOIN, "%s", rejoin_obstacle_text(obstacle));
-    cr_expect_eq(step.obstacle, obstacle, "%s", rejoin_obstacle_text(obstacle));
+    const char *text = rejoin_obstacle_text(obstacle);
+    cr_expect_eq(text[0] == '\0', obstacle == REJOIN_OBSTACLE_NONE);
+    cr_expect_eq(step.action, REJOIN_JOIN, "%s", text);
+    cr_expect_eq(step.obstacle, obstacle, "%s", text);
     cr_expect_eq(replica_box_await_change(box, 1, step.ticket).state, REPLICA_CHANGE_REFUSED);
     cr_expect_eq(raft_members_index(box->replicas[1]->raft), index);
 }

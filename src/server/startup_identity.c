@@ -78,6 +78,19 @@ static bool check_former_role(const struct server *server, struct buffer *error)
     return cluster_is_wanted(server) || former_role_check_cluster(server, NULL, error);
 }
 
+/* An empty member that knows no other would serve alone, and admit the next one that is wiped. A
+ * node that does not authenticate peers can have none on other machines. */
+static bool check_can_rejoin(const struct server *server, struct buffer *error) {
+    if (!CONFIG_IS_ON(&server->config, RAFT_REPLACE_LOST) || !server_guards_peers(server) ||
+        CONFIG_STRING(&server->config, CLUSTER)[0] != '\0' || cluster_is_joining(server))
+        return true;
+    buffer_append_format(error,
+                         "%s is empty, and raft-replace-lost needs a member's address to rejoin: "
+                         "add --cluster or --join. For a new cluster, list only this node",
+                         server->directory);
+    return false;
+}
+
 /* The plan is stored first, so that it survives a crash. */
 static bool bootstrap_alone(struct server *server, struct buffer *error) {
     found_alone(server);
@@ -132,6 +145,7 @@ bool startup_open_identity(struct server *server, struct buffer *error) {
         if (!cluster_check(server, error)) return false;
         if (!begins_anew && !check_former_role(server, error)) return false;
         if (import_is_wanted(server)) return true; /* It is nobody's until that is read. */
+        if (!begins_anew && !check_can_rejoin(server, error)) return false;
         if (!bootstrap_store(server, &server->identity, NULL, error)) return false;
         if (!cluster_is_wanted(server) && !bootstrap_alone(server, error)) return false;
         wrong = identity_store(&server->identity);

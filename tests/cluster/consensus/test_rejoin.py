@@ -184,8 +184,43 @@ def test_lost_majority():
         await_value(second, "key", "1")
 
 
+def test_first_node_without_a_list():
+    """The cluster has grown from this node, which knows no other member once it is wiped."""
+    arguments = ["--raft-secret", "the-first-secret"]
+    members = [nodes.Cluster(build.SERVER, 1, arguments).nodes[0] for _ in range(3)]
+    first, *others = members
+    first.start()
+    nodes.await_ok(first, "SET key 1")
+    first.kill()
+    for node in members:
+        node.command += ON if node is first else [*ON, "--join", name(first)]
+        node.start()
+    await_replaced(members, None)
+    old, _ = wipe(first)
+    first.start()
+    await_fact(lambda: first.process.poll() == 1, "it does not serve an empty cluster of its own")
+    check("add --cluster or --join" in first.log(), "it names the remedy")
+    first.command += ["--join", name(others[0])]
+    first.start()
+    await_replaced(members, old)
+    await_value(first, "key", "1")
+
+
+@pytest.mark.parametrize("has_secret", [False, True])
+def test_single_node(has_secret):
+    cluster = nodes.Cluster(build.SERVER, 1, ON)
+    (node,) = cluster.nodes
+    if has_secret:
+        node.command += ["--raft-secret", "the-first-secret", "--cluster", name(node)]
+    with cluster:
+        nodes.await_ok(node, "SET key 1")
+
+
 def test_shards():
-    with shards.Shards(build.SERVER, [1, 3], ON, spread=True) as (home, group):
+    cluster = shards.Shards(build.SERVER, [1, 3], ON, spread=True)
+    (single,) = cluster.groups[0]
+    single.command += ["--cluster", name(single)]
+    with cluster as (home, group):
         key = shards.tag_in(shards.SLOTS - 1)
         with shards.Client(home, group) as client:
             expect(client.do("SET", key, "1"), "+OK", "SET")

@@ -93,7 +93,7 @@ struct run {
 };
 
 /* The run that begins at `at`; no length if it is cut off by the value's end. */
-static struct run read_run(struct bytes value, size_t at) {
+static inline struct run read_run(struct bytes value, size_t at) {
     unsigned first = (uint8_t)value.data[at];
     if (first & 0x80) return (struct run){(first >> 2 & 0x1f) + 1, (first & 3) + 1, 1};
     if ((first & 0x40) == 0) return (struct run){0, (first & 0x3f) + 1, 1};
@@ -184,19 +184,33 @@ static enum hyperloglog_outcome raise_as_dense(struct buffer *value, uint32_t in
     return HYPERLOGLOG_CHANGED;
 }
 
-/* The run with the register becomes up to three: what is before it, itself, what is behind. */
 enum hyperloglog_outcome hyperloglog_raise(struct buffer *value, uint32_t index, uint8_t to,
                                            uint64_t sparse_size_max) {
+    return hyperloglog_raise_from(value, &(struct hyperloglog_place){0}, index, to,
+                                  sparse_size_max);
+}
+
+/* The run with the register becomes up to three: what is before it, itself, what is behind. */
+enum hyperloglog_outcome hyperloglog_raise_from(struct buffer *value,
+                                                struct hyperloglog_place *place, uint32_t index,
+                                                uint8_t to, uint64_t sparse_size_max) {
     CHECK(index < HYPERLOGLOG_REGISTERS && to > 0 && to <= REGISTER_MAX);
     struct bytes bytes = buffer_bytes(value);
     if (!hyperloglog_is_sparse(bytes) || to > VALUE_MAX) return raise_as_dense(value, index, to);
-    size_t at = HEAD_SIZE, before = at;
-    uint32_t first = 0; /* register of the run */
+    /* Joining starts at the run before the register's, so the search has to pass that one. */
+    if (place->offset > 0 &&
+        index < place->first + read_run(bytes, HEAD_SIZE + place->offset).length)
+        *place = (struct hyperloglog_place){0};
+    struct hyperloglog_place before = *place;
+    size_t at = HEAD_SIZE + before.offset;
+    uint32_t first = before.first; /* register of the run */
     struct run run = {0};
-    for (; at < bytes.size; before = at, at += run.size, first += run.length) {
+    for (; at < bytes.size; at += run.size, first += run.length) {
         run = read_run(bytes, at);
         if (index < first + run.length) break;
+        before = (struct hyperloglog_place){at - HEAD_SIZE, first};
     }
+    *place = before;
     if (at >= bytes.size) return HYPERLOGLOG_CORRUPT;
     if (run.value >= to) return HYPERLOGLOG_SAME;
 
@@ -209,7 +223,7 @@ enum hyperloglog_outcome hyperloglog_raise(struct buffer *value, uint32_t index,
     if (size > run.size && bytes.size + size - run.size > sparse_size_max)
         return raise_as_dense(value, index, to);
     replace_run(value, at, run.size, runs, size);
-    join_runs(value, before);
+    join_runs(value, HEAD_SIZE + before.offset);
     hyperloglog_outdate_count(value->data);
     return HYPERLOGLOG_CHANGED;
 }

@@ -46,6 +46,16 @@ enum hyperloglog_outcome hyperloglog_add(struct buffer *value, struct bytes elem
 /* Gives a register this value, 1 to 63, unless it has a higher one. */
 enum hyperloglog_outcome hyperloglog_raise(struct buffer *value, uint32_t index, uint8_t to,
                                            uint64_t sparse_size_max) MUST_USE;
+/* Where the last search among a value's runs has ended. Zeroed, it is their start. */
+struct hyperloglog_place {
+    size_t offset;  /* of a run, from the first one */
+    uint32_t first; /* register of that run */
+};
+/* The same as hyperloglog_raise(), but rising indexes need only one pass over the runs. Between
+ * calls with the same place, nothing else may change the value. */
+enum hyperloglog_outcome hyperloglog_raise_from(struct buffer *value,
+                                                struct hyperloglog_place *place, uint32_t index,
+                                                uint8_t to, uint64_t sparse_size_max) MUST_USE;
 /* False if it is corrupt; then it is unchanged. */
 bool hyperloglog_make_dense(struct buffer *value) MUST_USE;
 

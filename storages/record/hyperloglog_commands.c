@@ -143,12 +143,13 @@ static void run_pfmerge(struct command_call *call) {
     if (!unite(call, registers, &is_dense) || !edit_begin(call, call->args[1], &edited)) return;
     work_add(call->storages, 3 * COST_REGISTERS);
     bool is_sound = true;
+    struct hyperloglog_place place = {0};
     if (is_dense) store_union(call, &edited, registers);
     for (uint32_t i = 0; i < HYPERLOGLOG_REGISTERS && !is_dense; i++) {
         if (registers[i] == 0) continue;
         work_add(call->storages, cost_of_raising(&edited));
-        is_sound &= hyperloglog_raise(&edited.value, i, registers[i], sparse_size_max(call)) !=
-                    HYPERLOGLOG_CORRUPT;
+        is_sound &= hyperloglog_raise_from(&edited.value, &place, i, registers[i],
+                                           sparse_size_max(call)) != HYPERLOGLOG_CORRUPT;
     }
     CHECK(is_sound); /* It was united with the others. */
     hyperloglog_outdate_count(edited.value.data);

@@ -316,6 +316,7 @@ static bool list_entries(struct stream_walk *walk) {
     while (stream_entry_next(&entry)) {
         if (entry.is_deleted || stream_id_compare(entry.id, walk->first) < 0) continue;
         if (stream_id_compare(entry.id, walk->last) > 0) break;
+        if (entry.block == walk->entry.block && entry.at == walk->entry.at) break; /* visited */
         if (walk->count == walk->capacity) {
             walk->capacity = walk->capacity == 0 ? 16 : walk->capacity * 2;
             walk->entries = memory_resize(walk->entries, walk->capacity * sizeof(entry));
@@ -326,7 +327,20 @@ static bool list_entries(struct stream_walk *walk) {
     return true;
 }
 
+/* Most backward walks want only the newest entry, which needs no list. */
+static bool begin_at_last_entry(struct stream_walk *walk) {
+    const struct block_record *record = record_of(walk->block);
+    if (record == NULL) return false;
+    struct stream_entry entry = {.block = record->block};
+    if (!stream_entry_last(&entry) || stream_id_compare(entry.id, walk->first) < 0 ||
+        stream_id_compare(entry.id, walk->last) > 0)
+        return false;
+    walk->entry = entry;
+    return true;
+}
+
 static bool walk_back(struct stream_walk *walk) {
+    if (walk->entry.block == NULL && begin_at_last_entry(walk)) return true;
     while (walk->count == 0)
         if (!list_entries(walk)) return false;
     walk->entry = walk->entries[--walk->count];

@@ -27,7 +27,8 @@ struct stream_block {
     uint64_t listpack;            /* bytes that names and entries would take there */
     uint32_t size, entries_at;    /* of data: bytes in use; where the entries begin */
     uint32_t living, deleted;
-    uint32_t names; /* of the first entry */
+    uint32_t names;   /* of the first entry */
+    uint32_t last_at; /* where the last entry begins; 0 if that is unknown */
     char data[];
 };
 
@@ -92,6 +93,7 @@ static void begin_entry(struct stream_block **block, struct stream_id id, unsign
     struct stream_block *begun = *block;
     uint64_t elements = flags & HAS_NAMES ? 2ull * names + 4 : begun->names + 3ull;
     begun->last = id;
+    begun->last_at = at;
     begun->listpack += 2 + listpack_integer_size(id.ms - begun->first.ms) +
                        listpack_integer_size(id.sequence - begun->first.sequence) +
                        listpack_integer_size(elements) +
@@ -228,6 +230,13 @@ bool stream_entry_next(struct stream_entry *entry) {
     return true;
 }
 
+bool stream_entry_last(struct stream_entry *entry) {
+    entry->end = entry->block->last_at;
+    if (entry->end == 0 || !stream_entry_next(entry)) return false;
+    entry->id = entry->block->last;
+    return !entry->is_deleted;
+}
+
 bool stream_values_next(struct stream_values *values, struct packed_value *value) {
     const struct stream_entry *entry = values->entry;
     const char *data = entry->block->data;
@@ -272,6 +281,7 @@ static uint32_t leave_outline(struct stream_block *block, const struct stream_en
 static void close_gap(struct stream_block **block, uint32_t to, uint32_t from) {
     uint32_t rest = (*block)->size - from;
     memmove((*block)->data + to, (*block)->data + from, rest);
+    (*block)->last_at = (*block)->last_at < from ? 0 : (*block)->last_at - (from - to);
     resize(block, (size_t)to + rest);
 }
 
@@ -538,4 +548,5 @@ void stream_block_check(const struct stream_block *block) {
     }
     CHECK(entry.end == block->size && living == block->living && deleted == block->deleted);
     CHECK(stream_id_equal(last, block->last));
+    CHECK(block->last_at == 0 || block->last_at == entry.at);
 }

@@ -56,6 +56,8 @@ struct stream_entry {
 
 /* The next entry, outlines included; false at the end. */
 bool stream_entry_next(struct stream_entry *entry);
+/* The block's last entry, without a scan. False if it is deleted, or if only a scan can find it. */
+bool stream_entry_last(struct stream_entry *entry);
 
 /* Names and values of an entry that is not deleted, in turns. */
 struct stream_values {

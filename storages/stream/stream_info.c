@@ -53,16 +53,9 @@ static void reply_common(struct command_call *call, const struct stream *stream)
 
 static void reply_edge(struct reply *reply, const char *name, const struct stream *stream,
                        bool is_last) {
-    /* A backward walk lists a whole block, so the last generated ID is tried first. */
-    struct stream_walk walk =
-        stream_walk(stream, is_last ? stream->last : stream_id_min, stream_id_max, false);
-    bool is_found = stream_walk_next(&walk);
-    if (!is_found && is_last) {
-        walk = stream_walk(stream, stream_id_min, stream_id_max, true);
-        is_found = stream_walk_next(&walk);
-    }
+    struct stream_walk walk = stream_walk(stream, stream_id_min, stream_id_max, is_last);
     reply_bulk_text(reply, name);
-    if (is_found)
+    if (stream_walk_next(&walk))
         stream_reply_entry(reply, &walk.entry);
     else
         reply_null(reply);

@@ -94,12 +94,30 @@ static const char *terminate(struct bytes text, char small[TERMINATED_ON_STACK_M
     return copy;
 }
 
-bool number_parse_double(struct bytes text, double *value) {
-    int64_t whole;
-    if (text.size <= 15 && number_parse_i64(text, &whole)) { /* below 2^53: exact */
-        *value = (double)whole;
-        return true;
+/* Short texts such as -12.5. The digits and the power of ten are below 2^53 and so exact, and their
+ * quotient is rounded as strtod() rounds. */
+static bool parse_short_decimal(struct bytes text, double *value) {
+    if (text.size == 0 || text.size > 15) return false;
+    size_t sign = text.data[0] == '-';
+    int64_t digits = 0, scale = 0; /* The scale is 0 before the point. */
+    for (size_t i = sign; i < text.size; i++) {
+        if (text.data[i] >= '0' && text.data[i] <= '9') {
+            digits = digits * 10 + (text.data[i] - '0');
+            scale *= 10;
+        } else if (text.data[i] == '.' && scale == 0) {
+            scale = 1;
+        } else {
+            return false;
+        }
     }
+    if (text.size == sign + (scale > 0)) return false; /* no digit */
+    double magnitude = scale == 0 ? (double)digits : (double)digits / (double)scale;
+    *value = sign > 0 ? -magnitude : magnitude;
+    return true;
+}
+
+bool number_parse_double(struct bytes text, double *value) {
+    if (parse_short_decimal(text, value)) return true;
     if (text.size == 0 || byte_is_space(text.data[0])) return false;
 
     char small[TERMINATED_ON_STACK_MAX + 1], *owned, *end;

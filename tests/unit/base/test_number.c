@@ -4,6 +4,7 @@
 #include <float.h>
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/number.h"
 #include "base/random.h"
@@ -150,6 +151,22 @@ Test(number, takes_and_prints_doubles_as_scores) {
     memset(digits, '1', sizeof(digits));
     cr_expect(number_parse_double(bytes_of(digits, sizeof(digits)), &value));
     cr_expect(value > 1e299 && value < 1e300);
+}
+
+Test(number, reads_short_decimals_as_strtod_does) {
+    static const char alphabet[] = "01234567890123456789009..-";
+    struct random random;
+    random_init(&random, 3);
+    for (int i = 0; i < 200000; i++) {
+        char text[18] = {0}, *end;
+        size_t size = 1 + random_below(&random, sizeof(text) - 1);
+        for (size_t at = 0; at < size; at++)
+            text[at] = alphabet[random_below(&random, sizeof(alphabet) - 1)];
+        double value, expected = strtod(text, &end);
+        bool valid = number_parse_double(bytes_of(text, size), &value);
+        if (valid != (end == text + size) || (valid && load_u64(&value) != load_u64(&expected)))
+            cr_assert_fail("%s", text);
+    }
 }
 
 /* Answers of redis-server to ZRANGEBYSCORE. */

@@ -47,6 +47,10 @@ static bool put_copy(struct output *out, size_t distance, size_t size) {
 
 static size_t common_size(const char *a, const char *b, size_t max) {
     size_t size = 0;
+    for (; size + 8 <= max; size += 8) {
+        uint64_t different = load_u64(a + size) ^ load_u64(b + size);
+        if (different != 0) return size + (size_t)__builtin_ctzll(different) / 8;
+    }
     while (size < max && a[size] == b[size])
         size++;
     return size;

@@ -281,7 +281,7 @@ const char *packed_read_bare(const char *at, struct packed_value *value) {
 
 /* Lists of one or two entries would waste the largest share, so they get no spare room. */
 static size_t capacity_for(size_t size) {
-    return size <= 32 ? (size + 3) & ~(size_t)3 : memory_round_up(size);
+    return size <= 48 ? (size + 3) & ~(size_t)3 : memory_round_up(size);
 }
 
 static void resize(struct packed **packed, size_t size) {
@@ -329,6 +329,30 @@ uint32_t packed_first(const struct packed *packed) {
 uint32_t packed_next(const struct packed *packed, uint32_t at) {
     uint32_t next = at + (uint32_t)entry_size(entry_at(packed, at));
     return next == packed->size ? PACKED_END : next;
+}
+
+uint64_t packed_text_size(const struct packed *packed) {
+    uint64_t size = 0;
+    const uint8_t *entry = (const uint8_t *)packed->entries;
+    for (uint32_t left = packed->count; left > 0; left--, entry += entry_size(entry)) {
+        if (entry[0] >= HEAD_SHORT_BYTES && entry[0] < HEAD_INTEGER) {
+            size += entry[0] - (size_t)HEAD_SHORT_BYTES;
+        } else {
+            char scratch[NUMBER_TEXT_MAX];
+            struct packed_value value = decode(entry);
+            size += packed_value_bytes(&value, scratch).size;
+        }
+    }
+    return size;
+}
+
+struct bytes packed_take_short(const struct packed *packed, uint32_t *at) {
+    const uint8_t *first = entry_at(packed, *at), *entry = first;
+    const uint8_t *end = (const uint8_t *)packed + packed->size;
+    while (entry < end && entry[0] < HEAD_INTEGER)
+        entry += entry_size(entry);
+    *at = entry == end ? PACKED_END : *at + (uint32_t)(entry - first);
+    return bytes_of(first, (size_t)(entry - first));
 }
 
 /* Where the entry that ends in front of `end` begins. */

@@ -76,6 +76,12 @@ uint32_t packed_seek(const struct packed *packed, uint32_t index);
 
 struct packed_value packed_get(const struct packed *packed, uint32_t at);
 
+/* The sum of the sizes of packed_value_bytes(), over all entries. */
+uint64_t packed_text_size(const struct packed *packed);
+/* The encoded entries from *at on that have the same bytes in a listpack of Redis: integers from 0
+ * to 127, and strings of up to 63 bytes. There may be none. Advances *at past them. */
+struct bytes packed_take_short(const struct packed *packed, uint32_t *at);
+
 /* The first entry equal to `value`, looking at entry `at` and then at every `stride`-th one
  * (2: the fields of a map). PACKED_END if none; `at` may be PACKED_END. */
 uint32_t packed_find(const struct packed *packed, uint32_t at, const struct packed_value *value,

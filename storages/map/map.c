@@ -540,6 +540,10 @@ static struct extent map_extent(const void *value) {
         extent = (struct extent){.inserts = size * (COST_INSERT + cost_of_table_lookup(size)) +
                                             map_span(map)};
     if (map_is_extended(map)) extent.inserts += size * cost_of_map_deadline(map);
+    if (map_is_packed(map)) {
+        extent.bytes = packed_text_size(map_names(map)->list) + packed_text_size(map_packed(map));
+        return extent;
+    }
     struct map_walk walk = map_walk(map);
     for (struct map_pair pair; map_walk_next(&walk, &pair);)
         extent.bytes += pair.field.size + pair.value.size;

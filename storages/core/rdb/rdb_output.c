@@ -423,7 +423,7 @@ static bool packed_part(struct rdb_output *output, struct bytes bytes, uint64_t 
         if (*at == PACKED_END) rdb_put_byte(output, LISTPACK_END);
         return *at == PACKED_END;
     }
-    output->digest = packed_digest(packed);
+    if (!output->is_payload) output->digest = packed_digest(packed);
     struct buffer *scratch = &output->scratch;
     scratch->size = 0;
     buffer_reserve(scratch, LISTPACK_HEADER_SIZE);
@@ -431,6 +431,10 @@ static bool packed_part(struct rdb_output *output, struct bytes bytes, uint64_t 
     uint64_t size = 0;
     for (uint32_t next = packed_first(packed); next != PACKED_END;
          next = packed_next(packed, next)) {
+        struct bytes same = packed_take_short(packed, &next);
+        size += same.size;
+        if (size <= RDB_PIECE) buffer_append_bytes(scratch, same);
+        if (next == PACKED_END) break;
         struct packed_value value = packed_get(packed, next);
         size += listpack_value_size(&value);
         if (size <= RDB_PIECE) listpack_append(scratch, &value);

@@ -160,11 +160,14 @@ static void expect_same(const struct packed *packed, const struct model *model) 
     cr_assert_eq(packed_count(packed), model->count);
     char scratch[NUMBER_TEXT_MAX];
     uint32_t at = packed_first(packed);
+    uint64_t text_size = 0;
     for (uint32_t i = 0; i < model->count; i++, at = packed_next(packed, at)) {
+        text_size += model->texts[i].size;
         struct packed_value value = packed_get(packed, at);
         cr_assert(bytes_equal(packed_value_bytes(&value, scratch), buffer_bytes(&model->texts[i])));
     }
     cr_assert_eq(at, PACKED_END);
+    cr_assert_eq(packed_text_size(packed), text_size);
     at = packed_last(packed);
     for (uint32_t i = model->count; i-- > 0; at = packed_previous(packed, at))
         cr_assert_eq(at, packed_seek(packed, i));

@@ -3,10 +3,12 @@
  * they look for; what cannot be true is left out (docs/reference/info.md). */
 #include "src/server/monitor/info_fields.h"
 
+#include <math.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "base/number.h"
 #include "base/printable.h"
 #include "src/lua/runner.h"
 #include "src/replica/session/tracking.h"
@@ -71,6 +73,24 @@
         return (uint64_t)(expression);                                                             \
     }
 
+/* These three avoid printf(), which would take a third of INFO's time. */
+static void append_text(struct buffer *out, const char *text) {
+    buffer_append_bytes(out, bytes_of_text(text));
+}
+
+static void append_integer(struct buffer *out, int64_t value) {
+    char text[NUMBER_TEXT_MAX];
+    buffer_append(out, text, number_print_i64(text, value));
+}
+
+/* As "%.2f", for a value that is not negative. The product is exact in a long double. */
+static void append_fraction(struct buffer *out, double value) {
+    int64_t hundredths = llrintl((long double)value * 100);
+    append_integer(out, hundredths / 100);
+    char rest[] = {'.', (char)('0' + hundredths / 10 % 10), (char)('0' + hundredths % 10)};
+    buffer_append(out, rest, sizeof(rest));
+}
+
 static void append_human(struct buffer *out, uint64_t bytes) {
     static const char *const units[] = {"B", "K", "M", "G", "T"};
     double value = (double)bytes;
@@ -80,13 +100,14 @@ static void append_human(struct buffer *out, uint64_t bytes) {
         unit++;
     }
     if (unit == 0)
-        buffer_append_format(out, "%lluB", (unsigned long long)bytes);
+        append_integer(out, (int64_t)bytes);
     else
-        buffer_append_format(out, "%.2f%s", value, units[unit]);
+        append_fraction(out, value);
+    append_text(out, units[unit]);
 }
 
 static void append_ratio(struct buffer *out, uint64_t part, uint64_t whole) {
-    buffer_append_format(out, "%.2f", whole == 0 ? 0.0 : (double)part / (double)whole);
+    append_fraction(out, whole == 0 ? 0.0 : (double)part / (double)whole);
 }
 
 /* --- Server ---------------------------------------------------------------------------------- */
@@ -96,23 +117,24 @@ static void print_system(const struct info_facts *facts, struct buffer *out) {
                          facts->system.machine);
 }
 static void print_redis_version(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s", appearance_redis_version(facts->server));
+    append_text(out, appearance_redis_version(facts->server));
 }
 static void print_mode(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(
-        out, "%s", appearance_is_cluster(facts->server, facts->client) ? "cluster" : "standalone");
+    append_text(out,
+                appearance_is_cluster(facts->server, facts->client) ? "cluster" : "standalone");
 }
 static void print_commit(const struct info_facts *facts, struct buffer *out) {
     (void)facts;
-    buffer_append_format(out, "%s", version_commit());
+    append_text(out, version_commit());
 }
 static void print_run_id(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s", facts->server->run_id);
+    append_text(out, facts->server->run_id);
 }
 static void print_executable(const struct info_facts *facts, struct buffer *out) {
     (void)facts;
-    char path[4096];
-    ssize_t size = readlink("/proc/self/exe", path, sizeof(path));
+    static char path[4096];
+    static ssize_t size;
+    if (size <= 0) size = readlink("/proc/self/exe", path, sizeof(path));
     printable_append(out, bytes_of(path, size > 0 ? (size_t)size : 0));
 }
 static void print_config_file(const struct info_facts *facts, struct buffer *out) {
@@ -124,7 +146,7 @@ static void print_config_arguments(const struct info_facts *facts, struct buffer
 }
 static void print_supervised(const struct info_facts *facts, struct buffer *out) {
     const char *text = daemon_is_supervised(facts->config) ? "systemd" : "no";
-    buffer_append_format(out, "%s", text);
+    append_text(out, text);
 }
 DEFINE_NUMBER(config_file_writable, volumes_facts(facts->server->volumes).is_config_writable)
 DEFINE_NUMBER(process_id, getpid())
@@ -149,7 +171,7 @@ static void print_tcp_listener(const struct info_facts *facts, const char *title
     if (port == 0) return;
     struct config_words addresses = {0};
     CHECK(config_split(CONFIG_BYTES(facts->config, BIND), &addresses));
-    buffer_append_format(out, "%s", title);
+    append_text(out, title);
     for (uint32_t i = 0; i < addresses.count; i++) {
         buffer_append_bytes(out, BYTES(",bind="));
         printable_append(out, addresses.at[i]);
@@ -289,11 +311,12 @@ static uint64_t used_memory_dataset(const struct info_facts *facts) {
     return facts->memory.allocated > overhead ? facts->memory.allocated - overhead : 0;
 }
 static void print_dataset_percent(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(
-        out, "%.2f%%", (double)used_memory_dataset(facts) * 100 / (double)facts->memory.allocated);
+    append_fraction(out,
+                    (double)used_memory_dataset(facts) * 100 / (double)facts->memory.allocated);
+    buffer_append_byte(out, '%');
 }
 static void append_difference(struct buffer *out, uint64_t whole, uint64_t part) {
-    buffer_append_format(out, "%lld", (long long)whole - (long long)part);
+    append_integer(out, (long long)whole - (long long)part);
 }
 static void print_used_human(const struct info_facts *facts, struct buffer *out) {
     append_human(out, facts->memory.allocated);
@@ -306,8 +329,8 @@ static void print_peak_human(const struct info_facts *facts, struct buffer *out)
 }
 static void print_peak_percent(const struct info_facts *facts, struct buffer *out) {
     uint64_t peak = facts->server->peak_memory;
-    buffer_append_format(out, "%.2f%%",
-                         peak == 0 ? 0.0 : (double)facts->memory.allocated * 100 / (double)peak);
+    append_fraction(out, peak == 0 ? 0.0 : (double)facts->memory.allocated * 100 / (double)peak);
+    buffer_append_byte(out, '%');
 }
 static void print_system_human(const struct info_facts *facts, struct buffer *out) {
     append_human(out, total_system_memory(facts));
@@ -323,8 +346,7 @@ static void print_fragmentation(const struct info_facts *facts, struct buffer *o
     append_ratio(out, facts->memory.resident_set, facts->memory.allocated);
 }
 static void print_fragmentation_bytes(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(
-        out, "%lld", (long long)facts->memory.resident_set - (long long)facts->memory.allocated);
+    append_integer(out, (long long)facts->memory.resident_set - (long long)facts->memory.allocated);
 }
 static void print_allocator_fragmentation(const struct info_facts *facts, struct buffer *out) {
     append_ratio(out, facts->memory.active, facts->memory.allocated);
@@ -347,7 +369,7 @@ static void print_rss_overhead_bytes(const struct info_facts *facts, struct buff
 }
 static void print_allocator(const struct info_facts *facts, struct buffer *out) {
     (void)facts;
-    buffer_append_format(out, "%s", memory_allocator());
+    append_text(out, memory_allocator());
 }
 DEFINE_NUMBER(backlog_bytes, server_backlog_memory(facts->server))
 DEFINE_NUMBER(clients_memory,
@@ -418,13 +440,13 @@ static const struct restore_state *restore_of(const struct info_facts *facts) {
     return storages_restore_state(replica_storages(facts->server->replica));
 }
 static void print_restore_state(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s", restore_phase_name(restore_of(facts)->phase));
+    append_text(out, restore_phase_name(restore_of(facts)->phase));
 }
 static void print_restore_result(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s", restore_result_name(restore_of(facts)->result));
+    append_text(out, restore_result_name(restore_of(facts)->result));
 }
 static void print_restore_error(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s", restore_of(facts)->error);
+    append_text(out, restore_of(facts)->error);
 }
 DEFINE_NUMBER(restore_id, restore_of(facts)->id)
 DEFINE_NUMBER(restore_loaded_bytes, restore_of(facts)->loaded_bytes)
@@ -504,20 +526,20 @@ static void print_save_status(const struct info_facts *facts, struct buffer *out
     if (facts->is_witness)
         good = replica_snapshot_status(facts->server->replica).last_error == ERROR_NONE;
     good &= membership_level_error(facts->server) == ERROR_NONE;
-    buffer_append_format(out, "%s", good ? "ok" : "err");
+    append_text(out, good ? "ok" : "err");
 }
 
 /* -1: none has been made, or none is under way; as in Redis. */
 static void print_save_seconds(const struct info_facts *facts, struct buffer *out) {
     const struct saver_figures *figures = save_figures(facts);
     int64_t seconds = figures->finished == 0 ? -1 : (int64_t)(figures->last_took_ms / 1000);
-    buffer_append_format(out, "%lld", (long long)seconds);
+    append_integer(out, (long long)seconds);
 }
 
 static void print_current_save_seconds(const struct info_facts *facts, struct buffer *out) {
     uint64_t began_ms = save_figures(facts)->began_ms, now_ms = wall_clock_ms();
     int64_t seconds = began_ms == 0 ? -1 : (int64_t)(now_ms - began_ms) / 1000;
-    buffer_append_format(out, "%lld", (long long)seconds);
+    append_integer(out, (long long)seconds);
 }
 
 static uint64_t saves(const struct info_facts *facts) {
@@ -585,7 +607,7 @@ static void print_rewrite_seconds(const struct info_facts *facts, struct buffer 
 
 static void print_rewrite_status(const struct info_facts *facts, struct buffer *out) {
     bool good = replica_snapshot_status(facts->server->replica).last_error == ERROR_NONE;
-    buffer_append_format(out, "%s", good ? "ok" : "err");
+    append_text(out, good ? "ok" : "err");
 }
 
 static struct disk_report own_disk(const struct info_facts *facts) {
@@ -596,7 +618,7 @@ static struct disk_report own_disk(const struct info_facts *facts) {
 static void print_write_status(const struct info_facts *facts, struct buffer *out) {
     enum disk_state state = own_disk(facts).state;
     bool fails = state == DISK_STATE_FULL || state == DISK_STATE_STALLED;
-    buffer_append_format(out, "%s", fails ? "err" : "ok");
+    append_text(out, fails ? "err" : "ok");
 }
 
 DEFINE_NUMBER(disk_free_bytes, volumes_facts(facts->server->volumes).data.free_bytes)
@@ -713,10 +735,10 @@ DEFINE_NUMBER(failed_partial_syncs, facts->server->statistics.failed_partial_syn
 DEFINE_NUMBER(replica_output_bytes, facts->server->statistics.replica_output_bytes)
 
 static void print_input_rate(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%.2f", (double)rate_of(&facts->server->input_rate) / 1024);
+    append_fraction(out, (double)rate_of(&facts->server->input_rate) / 1024);
 }
 static void print_output_rate(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%.2f", (double)rate_of(&facts->server->output_rate) / 1024);
+    append_fraction(out, (double)rate_of(&facts->server->output_rate) / 1024);
 }
 
 static uint32_t count_topics(const struct info_facts *facts, enum topic_kind kind) {
@@ -747,7 +769,7 @@ static void print_replica_rate(const struct info_facts *facts, struct buffer *ou
     append_ratio(out, rate_of(&facts->server->replica_output_rate), 1024);
 }
 static void print_overdue_percent(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%.2f", facts->keyspace.overdue_percent);
+    append_fraction(out, facts->keyspace.overdue_percent);
 }
 
 static const struct info_field stats_fields[] = {
@@ -822,26 +844,26 @@ static const struct effects_state *stream_of(const struct info_facts *facts) {
 
 static void print_replication_id(const struct info_facts *facts, struct buffer *out) {
     if (server_source(facts->server)->id[0] != '\0' && !stream_of(facts)->is_on) {
-        buffer_append_format(out, "%s", server_source(facts->server)->id);
+        append_text(out, server_source(facts->server)->id);
         return;
     }
     if (stream_of(facts)->is_on) {
-        buffer_append_format(out, "%s", stream_of(facts)->id);
+        append_text(out, stream_of(facts)->id);
         return;
     }
     char text[41];
     identity_print_id(facts->server->identity.cluster, IDENTITY_ID_SIZE, text);
     memcpy(text + 2 * IDENTITY_ID_SIZE, "00000000", 9);
-    buffer_append_format(out, "%s", text);
+    append_text(out, text);
 }
 
 static void print_previous_id(const struct info_facts *facts, struct buffer *out) {
     const char *id = stream_of(facts)->id2;
-    buffer_append_format(out, "%s", id[0] == '\0' ? LINK_NO_ID : id);
+    append_text(out, id[0] == '\0' ? LINK_NO_ID : id);
 }
 static void print_previous_offset(const struct info_facts *facts, struct buffer *out) {
     const struct effects_state *stream = stream_of(facts);
-    buffer_append_format(out, "%lld", stream->id2[0] == '\0' ? -1 : (long long)stream->offset2 + 1);
+    append_integer(out, stream->id2[0] == '\0' ? -1 : (long long)stream->offset2 + 1);
 }
 DEFINE_NUMBER(applied_index, status_applied_index(facts->server))
 DEFINE_NUMBER(own_offset, psync_offset_at(facts->server, applied_index(facts)))
@@ -877,10 +899,10 @@ static void print_replica_failure(const struct info_facts *facts, struct buffer 
 }
 
 static void print_master_host(const struct info_facts *facts, struct buffer *out) {
-    if (facts->leader != NULL) buffer_append_format(out, "%s", facts->leader->host);
+    if (facts->leader != NULL) append_text(out, facts->leader->host);
 }
 static void print_link_status(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s", facts->leader == NULL ? "down" : "up");
+    append_text(out, facts->leader == NULL ? "down" : "up");
 }
 DEFINE_NUMBER(master_port,
               facts->leader == NULL
@@ -894,7 +916,7 @@ DEFINE_NUMBER(slave_priority, profiles_own_priority(facts->config))
 static void append_seconds_since(const struct info_facts *facts, uint64_t then_us,
                                  struct buffer *out) {
     uint64_t seconds = facts->now_us > then_us ? (facts->now_us - then_us) / 1000000 : 0;
-    buffer_append_format(out, "%lld", then_us == 0 ? -1 : (long long)seconds);
+    append_integer(out, then_us == 0 ? -1 : (long long)seconds);
 }
 static void print_leader_silence(const struct info_facts *facts, struct buffer *out) {
     const struct member *leader = facts->leader;
@@ -960,17 +982,16 @@ static void print_source(const struct info_facts *facts, struct buffer *out) {
 static const struct info_field source_fields[] = {LINES(print_source)};
 
 static void print_source_state(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s",
-                         source_phase_name(replica_followed_source(facts->server->replica)->phase));
+    append_text(out, source_phase_name(replica_followed_source(facts->server->replica)->phase));
 }
 static void print_source_error(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s", source_error(facts->server));
+    append_text(out, source_error(facts->server));
 }
 static void print_last_source(const struct info_facts *facts, struct buffer *out) {
     source_print_last_address(facts->server, out);
 }
 static void print_source_lag(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%lld", (long long)source_current_lag_bytes(facts->server->replica));
+    append_integer(out, (long long)source_current_lag_bytes(facts->server->replica));
 }
 
 static struct info_fields role_fields(const struct info_facts *facts) {
@@ -985,15 +1006,14 @@ static struct info_fields role_fields(const struct info_facts *facts) {
 static void print_failover_state(const struct info_facts *facts, struct buffer *out) {
     const char *to_redis = handover_state_name(facts->server->handover);
     if (to_redis != NULL) {
-        buffer_append_format(out, "%s", to_redis);
+        append_text(out, to_redis);
         return;
     }
     struct raft_status status = {0};
     if (facts->raft != NULL) raft_get_status(facts->raft, &status);
-    buffer_append_format(out, "%s",
-                         status.transfer_target == 0 ? "no-failover"
-                         : status.transfer_told      ? "failover-in-progress"
-                                                     : "waiting-for-sync");
+    append_text(out, status.transfer_target == 0 ? "no-failover"
+                     : status.transfer_told      ? "failover-in-progress"
+                                                 : "waiting-for-sync");
 }
 
 DEFINE_NUMBER(flush_refused, (replica_restrictions(facts->server->replica) & RESTRICT_FLUSHES) != 0)

@@ -21,16 +21,6 @@ void memory_note_reserved(ptrdiff_t bytes) {
     atomic_fetch_add_explicit(&reserved_bytes, bytes, memory_order_relaxed);
 }
 
-static uint64_t read_resident_set(void) {
-    unsigned long pages = 0;
-    FILE *file = fopen("/proc/self/statm", "re");
-    if (file != NULL) {
-        if (fscanf(file, "%*u %lu", &pages) != 1) pages = 0;
-        fclose(file);
-    }
-    return (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE);
-}
-
 #ifdef HAMOK_JEMALLOC
 #include <jemalloc/jemalloc.h>
 #include <pthread.h>
@@ -80,7 +70,20 @@ static uint64_t jemalloc_figure(const char *name) {
     return mallctl(name, &value, &size, NULL, 0) == 0 ? value : 0;
 }
 
+/* The bytes that this thread has ever allocated and freed. */
+struct traffic {
+    uint64_t allocated, freed;
+};
+
+static struct traffic read_traffic(void) {
+    return (struct traffic){jemalloc_figure("thread.allocated"),
+                            jemalloc_figure("thread.deallocated")};
+}
+
+static _Thread_local struct traffic traffic_at_refresh;
+
 static void jemalloc_refresh(void) {
+    traffic_at_refresh = read_traffic();
     uint64_t epoch = 1;
     size_t size = sizeof(epoch);
     mallctl("epoch", &epoch, &size, &epoch, size);
@@ -175,11 +178,20 @@ static uint64_t memory_of_transient_threads(void) {
     return arena == 0 ? 0 : allocated_in(arena, "small") + allocated_in(arena, "large");
 }
 
+/* A refresh adds up all statistics, so small changes are added to the last one instead. */
 static void read_allocator(struct memory_usage *usage) {
-    jemalloc_refresh();
-    usage->allocated = jemalloc_figure("stats.allocated") - slabs_unused_bytes();
-    usage->active = jemalloc_figure("stats.active");
-    usage->resident = jemalloc_figure("stats.resident");
+    enum { UNREFRESHED_BYTES_MAX = 1 << 20 };
+    struct traffic now = read_traffic();
+    uint64_t allocated = now.allocated - traffic_at_refresh.allocated;
+    uint64_t freed = now.freed - traffic_at_refresh.freed;
+    if (allocated + freed > UNREFRESHED_BYTES_MAX) {
+        jemalloc_refresh();
+        allocated = freed = 0;
+    }
+    uint64_t growth = allocated - freed; /* It may wrap around. */
+    usage->allocated = jemalloc_figure("stats.allocated") + growth - slabs_unused_bytes();
+    usage->active = jemalloc_figure("stats.active") + growth;
+    usage->resident = jemalloc_figure("stats.resident") + growth;
 }
 
 static void purge(void) {
@@ -256,8 +268,15 @@ static uint64_t read_allocated(void) {
     return sanitizer_allocated_bytes();
 }
 #else
+/* The resident set. */
 static uint64_t read_allocated(void) {
-    return read_resident_set();
+    unsigned long pages = 0;
+    FILE *file = fopen("/proc/self/statm", "re");
+    if (file != NULL) {
+        if (fscanf(file, "%*u %lu", &pages) != 1) pages = 0;
+        fclose(file);
+    }
+    return (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 #endif
 
@@ -321,5 +340,4 @@ void memory_usage_read(struct memory_usage *usage) {
     usage->allocated += reserved;
     usage->active += reserved;
     usage->resident += reserved;
-    usage->resident_set = read_resident_set();
 }

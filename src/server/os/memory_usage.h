@@ -26,6 +26,8 @@ uint64_t memory_footprint(void);
 uint64_t memory_free_pages(void);
 uint64_t memory_retained(void);
 uint64_t memory_reserved(void); /* memory_note_reserved() */
+/* The allocator's figures, for the event loop. What other threads have allocated or freed may be
+ * missing until the next memory_used(), which the cron calls. */
 void memory_usage_read(struct memory_usage *usage);
 /* jemalloc-bg-thread: the system gets back, within ten seconds, what was freed and is not used
  * again; by a thread of the allocator's, so that neither an idle process keeps it nor the loop

@@ -260,5 +260,6 @@ struct process_pages memory_monitor_pages(const struct memory_monitor *monitor) 
     uint64_t bytes[COLUMNS], page_size = (uint64_t)getpagesize();
     for (size_t i = 0; i < COLUMNS; i++)
         bytes[i] = strtoull(at, &at, 10) * page_size;
-    return (struct process_pages){difference(bytes[RESIDENT], bytes[SHARED]), bytes[DATA]};
+    return (struct process_pages){difference(bytes[RESIDENT], bytes[SHARED]), bytes[DATA],
+                                  bytes[RESIDENT]};
 }

@@ -39,5 +39,6 @@ struct system_memory memory_monitor_latest(struct memory_monitor *monitor);
 struct process_pages {
     uint64_t anonymous; /* as above */
     uint64_t data;      /* what RLIMIT_DATA limits, and the main stack */
+    uint64_t resident;
 };
 struct process_pages memory_monitor_pages(const struct memory_monitor *monitor);

@@ -316,7 +316,8 @@ void process_memory_read_usage(const struct server *server, struct memory_usage 
     usage->allocated += server->copy_bytes;
     usage->active += server->copy_bytes;
     usage->resident += server->copy_bytes;
-    usage->resident_set += server->copy_bytes;
+    usage->resident_set =
+        memory_monitor_pages(server->memory_monitor).resident + server->copy_bytes;
 }
 
 enum memory_condition server_memory_condition(const struct server *server) {

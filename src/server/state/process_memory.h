@@ -42,7 +42,7 @@ bool server_would_be_short(const struct server *server, uint64_t bytes);
 int64_t server_spare_memory(const struct server *server);
 /* With raft-log no: the limit for a snapshot thread's files in memory, at least 1. Otherwise 0. */
 uint64_t server_memory_for_files(const struct server *server);
-/* memory_usage_read(), and the file in memory, which neither the allocator nor the RSS includes. */
+/* memory_usage_read() and the RSS, each with the file in memory, which neither includes. */
 struct memory_usage;
 void process_memory_read_usage(const struct server *server, struct memory_usage *usage);
 /* What counts for maxmemory. */

@@ -136,8 +136,9 @@ KEYS = [
     Case("KEYS among 10,000", "KEYS key:*00", strings(), SLOW),
     Case("OBJECT ENCODING", "OBJECT ENCODING key:#", strings()),
     Case("MEMORY USAGE", "MEMORY USAGE key:#", strings()),
-    *whole("COPY of a hash", "COPY key other REPLACE", HSET),
-    *whole("DUMP of a hash", "DUMP key", HSET),
+    *whole("COPY of a hash", "COPY key other REPLACE", HSET, reason="Counting its work visits every field"),
+    *whole("DUMP of a hash", "DUMP key", HSET,
+           reason="The compressor's table is cleared each time, so that all nodes give the same bytes"),
     *whole("SORT", "SORT key LIMIT 0 10", "LPUSH key #"),
 ]
 
@@ -263,8 +264,10 @@ OTHER_TYPES = [
     *(Case(f"{name}, {size}", request, bitmaps(count), load)
       for name, request in (("BITCOUNT", "BITCOUNT a"), ("BITPOS", "BITPOS last 1"), ("BITOP", "BITOP AND result a b"))
       for size, count, load in (("1 KiB", 1024, PIPELINED), ("1 MiB", 1 << 20, HEAVY))),
-    *(Case(f"{name}, {form}", request, counters(count), load, numbers, may_be_empty=name == "PFADD")
-      for form, count, numbers in (("sparse", 100, 100), ("dense", NUMBERS, 10**11))
+    *(Case(f"{name}, {form}", request, counters(count), load, numbers, may_be_empty=name == "PFADD",
+           reason=add_reason if "PFADD" in name else SYNC if "PFMERGE" in name else "")
+      for form, count, numbers, add_reason in (("sparse", 100, 100, "Hamok also syncs a PFADD that changes nothing"),
+                                               ("dense", NUMBERS, 10**11, SYNC))
       for name, request, load in (("PFADD", "PFADD key:0 #", PIPELINED), ("PFCOUNT", "PFCOUNT key:0", PIPELINED),
                                   ("PFADD and PFCOUNT", "PFADD key:0 #; PFCOUNT key:0", HEAVY),
                                   ("PFCOUNT of 7 keys", f"PFCOUNT {SEVEN}", HEAVY),
@@ -323,7 +326,8 @@ MEMORY = [
       for ttl_name, ttl in (("", ""), (", with a TTL", " EX 86400"))),
     *collection("hashes", "HSET {key} {elements}", "f:{} v:{}"),
     *collection("hashes with field TTLs", f"HSETEX {{key}} EXAT {FAR_S} FIELDS {{count}} {{elements}}", "f:{} v:{}"),
-    *collection("hashes with 100-byte values", "HSET {key} {elements}", "f:{} " + "v" * 100),
+    *collection("hashes with 100-byte values", "HSET {key} {elements}", "f:{} " + "v" * 100,
+                reason="A long value needs a table, which takes over 200 bytes even for one field"),
     *collection("lists", "RPUSH {key} {elements}", "i:{}"),
     *collection("lists of integers", "RPUSH {key} {elements}", "{}", reason="Lists store integers as text"),
     *collection("sets", "SADD {key} {elements}", "m:{}"),

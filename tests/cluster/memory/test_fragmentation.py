@@ -92,6 +92,17 @@ def test_set_members_are_counted_and_released(cluster, size):
         await_fact(lambda: full - data_bytes() > usage * 3 // 4, "the members are released")
 
 
+def test_used_memory_includes_a_write_at_once(cluster):
+    """Most of these fall between two refreshes of the allocator's statistics. A freed buffer may hide a few."""
+    with Connection(cluster[0]) as client:
+        used = []
+        for n in range(41):
+            client.do("SETRANGE", n, 50_000, "x")
+            used.append(int(client.info("used_memory")))
+        seen = sum(after - before > 25_000 for before, after in zip(used, used[1:]))
+        check(seen > 20, f"only {seen} of 40 writes show in {used}")
+
+
 def test_statistics(cluster):
     with Connection(cluster[0]) as client:
         expect(client.info_fields(*STATISTICS), ["0"] * len(STATISTICS), "the statistics of a new node")

@@ -19,12 +19,13 @@
 
 struct packed_set {
     uint16_t span, hole_count, note_count;
-    uint16_t hash_seed; /* so that a client cannot choose members with equal tags */
+    uint8_t longest;   /* of all members that it has had */
+    uint8_t hash_seed; /* so that a client cannot choose members with equal tags */
     uint16_t ends[];
 };
 
 enum { END_MASK = 0x3fff, IS_NOTED = 0x4000, IS_HOLE = 0x8000 };
-enum { END_SIZE = 2, INDEX_SIZE = END_SIZE + 1, NOTE_SIZE = 2 };
+enum { END_SIZE = 2, INDEX_SIZE = PACKED_SET_INDEX_SIZE, NOTE_SIZE = 2 };
 _Static_assert((int)PACKED_SET_BYTES_MAX <= END_MASK, "an end leaves room for its flags");
 
 static uint8_t *tags_of(const struct packed_set *set) {
@@ -81,7 +82,7 @@ static struct packed_set *grow(struct packed_set *set, size_t more) {
 
 struct packed_set *packed_set_create(uint64_t hash_seed) {
     struct packed_set *set = memory_allocate_sized(sizeof(*set));
-    *set = (struct packed_set){.hash_seed = (uint16_t)hash_seed};
+    *set = (struct packed_set){.hash_seed = (uint8_t)hash_seed};
     return set;
 }
 
@@ -127,6 +128,12 @@ uint32_t packed_set_bytes(const struct packed_set *set) {
         if (is_hole(set, position)) bytes -= member_at(set, position).size;
     }
     return (uint32_t)bytes;
+}
+
+bool packed_set_has_longer(const struct packed_set *set, size_t size) {
+    for (uint32_t i = 0; set->longest > size && i < set->span; i++)
+        if (!is_hole(set, i) && member_at(set, i).size > size) return true;
+    return false;
 }
 
 bool packed_set_at(const struct packed_set *set, uint32_t position, struct bytes *member) {
@@ -175,6 +182,7 @@ void packed_set_add(struct packed_set **owner, struct bytes member) {
     memmove(tags_of(set) + END_SIZE, tags_of(set), set->span);
     set->ends[set->span++] = (uint16_t)(size + member.size);
     tags_of(set)[set->span - 1] = tag;
+    if (member.size > set->longest) set->longest = (uint8_t)member.size;
 }
 
 /* Replaces the position with the last member. It loses the notes, and keeps the allocation. */

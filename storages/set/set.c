@@ -193,13 +193,30 @@ static void unpack_to_table(struct set *set, uint64_t hash_seed) {
     *set = in_form(SET_TABLE, table);
 }
 
+/* For a set of strings. The result does not depend on its form. */
+static bool is_packable(const struct set *set, const struct set_limits *limits) {
+    const struct table *table = as_table(set);
+    uint32_t span = set_span(set), size = set_size(set);
+    if (span > PACKED_SET_SPAN_MAX || size > limits->packed_members_max) return false;
+    size_t longest = limits->packed_size_max < PACKED_SET_MEMBER_MAX
+                         ? (size_t)limits->packed_size_max
+                         : PACKED_SET_MEMBER_MAX;
+    if (table == NULL) return !packed_set_has_longer(as_packed(set), longest);
+    for (uint32_t i = 0; i < span; i++) {
+        const struct set_entry *entry = table_at(table, i);
+        if (entry != NULL && entry->size > longest) return false;
+    }
+    return table_entries_logical_size(table) <= size * MEMBER_LOGICAL_BYTES + PACKED_SET_BYTES_MAX;
+}
+
 static bool add_string(struct set *set, struct bytes member, const struct set_limits *limits) {
     struct packed_set *packed = as_packed(set);
     if (packed != NULL) {
         if (packed_set_find(packed, member) != PACKED_SET_NONE) return false;
-        if (packed_set_size(packed) < limits->packed_members_max &&
-            (int64_t)member.size <= limits->packed_size_max &&
-            packed_set_has_room(packed, member)) {
+        bool fits = packed_set_size(packed) < limits->packed_members_max &&
+                    (int64_t)member.size <= limits->packed_size_max;
+        /* A set above lowered limits has no surplus, so its conversion would not be charged. */
+        if ((fits || !is_packable(set, limits)) && packed_set_has_room(packed, member)) {
             packed_set_add(&packed, member);
             *set = in_form(SET_PACKED, packed);
             return true;
@@ -261,28 +278,6 @@ bool set_adopt(struct set *set, char *allocation, size_t size, const struct set_
 /* The logical size of a set of strings, without the bytes of its members. */
 static uint64_t logical_overhead(uint64_t members) {
     return table_logical_overhead(members) + members * MEMBER_LOGICAL_BYTES;
-}
-
-static bool is_packable(struct bytes member, const struct set_limits *limits) {
-    return member.size <= PACKED_SET_MEMBER_MAX && (int64_t)member.size <= limits->packed_size_max;
-}
-
-uint64_t set_unpacking_bytes(const struct set *set, struct bytes member,
-                             const struct set_limits *limits) {
-    uint32_t size = set_size(set), span = set_span(set);
-    if (set_is_integers(set) || size > limits->packed_members_max || span > PACKED_SET_SPAN_MAX)
-        return 0;
-    uint64_t logical_size = set_class.logical_size(set);
-    uint64_t bytes = logical_size - logical_overhead(size);
-    bool has_room = size < limits->packed_members_max && span < PACKED_SET_SPAN_MAX &&
-                    bytes + member.size <= PACKED_SET_BYTES_MAX && is_packable(member, limits);
-    if (has_room || bytes > PACKED_SET_BYTES_MAX || set_has(set, member)) return 0;
-    for (uint32_t i = 0; i < span; i++) {
-        struct bytes other;
-        char scratch[NUMBER_TEXT_MAX];
-        if (set_at(set, i, &other, scratch) && !is_packable(other, limits)) return 0;
-    }
-    return logical_size;
 }
 
 bool set_remove(struct set *set, struct bytes member, bool leave_hole) {
@@ -379,6 +374,14 @@ static uint64_t class_logical_size(const void *value) {
     uint64_t size = set_size(set);
     if (set_is_integers(set)) return 48 + 4 * size;
     return logical_overhead(size) + packed_set_bytes(as_packed(set));
+}
+
+static uint64_t class_surplus(const void *value, const struct storages_settings *settings) {
+    struct set_limits limits = {.packed_members_max = settings->set_max_listpack_entries,
+                                .packed_size_max = settings->set_max_listpack_value};
+    if (set_is_integers(value) || !is_packable(value, &limits)) return 0;
+    uint64_t size = set_size(value);
+    return logical_overhead(size) - size * PACKED_SET_INDEX_SIZE;
 }
 
 static size_t class_memory(const void *value) {
@@ -487,6 +490,7 @@ const struct item_class set_class = {
     .encoding = class_encoding,
     .memory = class_memory,
     .logical_size = class_logical_size,
+    .surplus = class_surplus,
     .effort = class_effort,
     .extent = set_extent,
     .elements = class_elements,

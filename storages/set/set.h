@@ -41,11 +41,6 @@ bool set_add(struct set *set, struct bytes member, const struct set_limits *limi
 enum { SET_ENTRY_OVERHEAD = 4 };
 bool set_adopt(struct set *set, char *allocation, size_t size, const struct set_limits *limits);
 
-/* The bytes that adding this member allocates on a node that has to convert a packed set to a table
- * for it, or 0. The result does not depend on this node's form. */
-uint64_t set_unpacking_bytes(const struct set *set, struct bytes member,
-                             const struct set_limits *limits);
-
 /* False if it was no member. leave_hole: the atomic unit goes on after this command, so its
  * position stays open until the unit's end (SAFETY 25). */
 bool set_remove(struct set *set, struct bytes member, bool leave_hole);

@@ -41,15 +41,6 @@ static bool add_member(struct command_call *call, struct set *set, struct bytes 
     return added;
 }
 
-/* Call before adding to a set that existed before the command. The logical size does not show the
- * conversion, so a script could otherwise multiply the memory of all small sets unchecked. */
-static void charge_unpacking(struct command_call *call, const struct set *set, struct bytes member,
-                             const struct set_limits *limits) {
-    uint64_t bytes = set_unpacking_bytes(set, member, limits);
-    if (UNLIKELY(bytes > 0) && command_has_level(call, LEVEL_OF_PACKED_SETS))
-        allowance_charge(call, bytes);
-}
-
 static void changed(struct command_call *call, struct bytes key, const struct set *set,
                     const char *event, uint64_t detail) {
     keyspace_changed(call, key, event, hash_chain(set_size(set), detail));
@@ -57,14 +48,16 @@ static void changed(struct command_call *call, struct bytes key, const struct se
 
 /* After members were removed: an empty set's key goes, other sets have their holes filled when the
  * atomic unit ends. */
-static void settle(struct command_call *call, struct bytes key, struct item *item,
-                   uint32_t removed) {
+static void settle(struct command_call *call, struct bytes key, struct item *item, uint32_t removed,
+                   uint64_t removed_bytes) {
     const struct set *set = item_value(item);
     if (set_size(set) == 0) {
         keyspace_delete_item(call, item);
         keyspace_changed(call, key, "del", 0);
     } else if (set_has_holes(set)) {
         keyspace_note_new_holes(call, item, removed);
+        /* The holes of a packed set keep their bytes. */
+        if (keyspace_surplus(call->storages, item) > 0) allowance_charge(call, removed_bytes);
     }
 }
 
@@ -74,8 +67,7 @@ static void run_sadd(struct command_call *call) {
     bool wrong_type;
     struct set *set = open_set(call, &wrong_type);
     if (wrong_type) return;
-    bool is_new = set == NULL;
-    if (is_new) {
+    if (set == NULL) {
         set = set_create();
         keyspace_add(call, call->args[1], ITEM_SET, set);
     }
@@ -83,7 +75,6 @@ static void run_sadd(struct command_call *call) {
     struct set_limits limits = set_limits_of(call->storages);
     struct feeds *feeds = feeds_of(call, 1);
     for (uint32_t i = 2; i < call->count; i++) {
-        if (!is_new) charge_unpacking(call, set, call->args[i], &limits);
         if (!add_member(call, set, call->args[i], &limits)) continue;
         report_member(feeds, call->args[i]);
         added++;
@@ -99,17 +90,19 @@ static void run_srem(struct command_call *call) {
     int64_t removed = 0;
     if (item != NULL) {
         struct set *set = item_value(item);
+        uint64_t bytes = 0;
         struct feeds *feeds = feeds_of(call, 1);
         for (uint32_t i = 2; i < call->count && set_size(set) > 0; i++) {
             if (!set_remove(set, call->args[i], call->in_group)) continue;
             report_member(feeds, call->args[i]);
+            bytes += call->args[i].size;
             removed++;
         }
         work_add(call->storages,
                  (call->count - 2) * cost_of_set_lookup(set) + (uint64_t)removed * COST_INSERT);
         if (removed > 0) {
             changed(call, call->args[1], set, "srem", (uint64_t)removed);
-            settle(call, call->args[1], item, (uint32_t)removed);
+            settle(call, call->args[1], item, (uint32_t)removed, bytes);
         }
     }
     reply_integer(call->reply, removed);
@@ -122,7 +115,6 @@ static void move_into(struct command_call *call, struct set *destination) {
         keyspace_add(call, call->args[2], ITEM_SET, destination);
     }
     struct set_limits limits = set_limits_of(call->storages);
-    charge_unpacking(call, destination, call->args[3], &limits);
     if (!add_member(call, destination, call->args[3], &limits)) return;
     report_member(feeds_of(call, 2), call->args[3]);
     changed(call, call->args[2], destination, "sadd", 1);
@@ -152,7 +144,7 @@ static void run_smove(struct command_call *call) {
     }
     report_member(feeds_of(call, 1), call->args[3]);
     changed(call, call->args[1], source, "srem", 1);
-    settle(call, call->args[1], item, 1);
+    settle(call, call->args[1], item, 1, call->args[3].size);
     move_into(call, destination);
     reply_integer(call->reply, 1);
 }
@@ -224,6 +216,7 @@ static void pop_members(struct command_call *call, struct item *item, uint32_t c
         effects = effect_open(call, 2 + (uint64_t)count);
         effect_add_all(effects, (struct bytes[]){BYTES("SREM"), call->args[1]}, 2);
     }
+    uint64_t bytes = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct bytes member;
         char scratch[NUMBER_TEXT_MAX];
@@ -234,10 +227,11 @@ static void pop_members(struct command_call *call, struct item *item, uint32_t c
         undo_add(call, member);
         report_member(feeds, member);
         if (effects != NULL) effect_add(effects, member);
+        bytes += member.size;
         set_remove_at(set, position, call->in_group);
     }
     changed(call, call->args[1], set, "spop", random_next(&random));
-    settle(call, call->args[1], item, count);
+    settle(call, call->args[1], item, count, bytes);
 }
 
 static void report_all_members(struct command_call *call, const struct set *set) {

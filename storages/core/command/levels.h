@@ -111,6 +111,6 @@ enum storages_level {
     LEVEL_OF_JOIN_RECEIPTS = 24,   /* a joining node reports its admission to all that it asked */
     LEVEL_OF_RESTORE = 24,         /* RAFT RESTORE; no reads after a broken full sync */
     LEVEL_OF_VALKEY_FIELDS = 24,   /* a source's field commands may have Valkey's lax syntax */
-    LEVEL_OF_PACKED_SETS = 24,     /* a set that outgrows its packed form is charged for a table */
+    LEVEL_OF_PACKED_SETS = 24,     /* the growth allows for the surplus of small sets */
     LEVEL_NEWEST = LEVEL_OF_SCRIPT_USES,
 };

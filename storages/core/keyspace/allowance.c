@@ -31,7 +31,8 @@ void meter_reply_too_large(const struct meter *meter, bool exceeds_member, const
 
 /* --- admitting -------------------------------------------------------------------------------- */
 
-static void set_member_limit(struct meter *meter) {
+static void begin_unit(struct meter *meter) {
+    meter->surplus = 0;
     meter->member_limit =
         meter->limit.node == 0 ? INT64_MAX / 2 : meter->growth + (int64_t)meter_unit_room(meter);
 }
@@ -44,7 +45,7 @@ void allowance_begin(struct storages *storages, const struct allowance *allowanc
     meter->has_refused = false;
     meter->allowance = *allowance;
     meter->unit_limit = allowance->ceiling + allowance->overshoot;
-    set_member_limit(meter);
+    begin_unit(meter);
 }
 
 void allowance_end(struct storages *storages) {
@@ -58,7 +59,7 @@ enum unit_admission allowance_admit(struct storages *storages, enum demand deman
     int64_t limit = allowance->ceiling + allowance->overshoot;
     int64_t least = meter->growth + ALLOWANCE_MINIMUM_BYTES;
     meter->unit_limit = limit > least ? limit : least;
-    set_member_limit(meter);
+    begin_unit(meter);
     if (LIKELY(meter->growth <= allowance->ceiling) || demand == DEMAND_NONE) return ADMISSION_RUN;
     if (!allowance->refuses) return ADMISSION_DEFER;
     return demand == DEMAND_SCRIPT ? ADMISSION_RUN_OUT_OF_MEMORY : ADMISSION_REFUSE;
@@ -74,12 +75,22 @@ static void free_garbage_for(struct storages *storages, uint64_t bytes) {
         (void)storages_free_some(storages, bytes / bytes_per_element);
 }
 
-static uint64_t size_of_one_key(const struct command_call *call) {
+struct sizes {
+    uint64_t logical, surplus;
+};
+
+static void add_item(struct sizes *sizes, const struct storages *storages,
+                     const struct item *item) {
+    sizes->logical += keyspace_logical_size(storages, item);
+    if (item_type_of(item) != ITEM_RECORD) sizes->surplus += keyspace_surplus(storages, item);
+}
+
+static struct sizes size_of_one_key(const struct command_call *call) {
     const struct table *table = call->storages->databases[call->db].table;
     uint32_t position = table_find_hashed(table, call->args[1], call->key_hash);
-    uint64_t size = table_logical_size(table);
-    if (position == TABLE_NONE) return size;
-    return size + keyspace_logical_size(call->storages, table_at(table, position));
+    struct sizes sizes = {.logical = table_logical_size(table)};
+    if (position != TABLE_NONE) add_item(&sizes, call->storages, table_at(table, position));
+    return sizes;
 }
 
 static int compare_addresses(const void *one, const void *other) {
@@ -88,10 +99,11 @@ static int compare_addresses(const void *one, const void *other) {
 }
 
 /* A key that is named twice counts once. */
-static uint64_t size_in_database(const struct command_call *call, uint8_t db,
-                                 struct bytes positions) {
+static void add_database(struct sizes *sizes, const struct command_call *call, uint8_t db,
+                         struct bytes positions) {
     const struct table *table = call->storages->databases[db].table;
-    if (table_size(table) == 0) return table_logical_size(table);
+    sizes->logical += table_logical_size(table);
+    if (table_size(table) == 0) return;
     struct buffer items = {0};
     for (size_t at = 0; at < positions.size; at += sizeof(uint32_t)) {
         struct bytes key = call->args[load_u32(positions.data + at)];
@@ -100,42 +112,53 @@ static uint64_t size_in_database(const struct command_call *call, uint8_t db,
     }
     size_t count = items.size / sizeof(uint64_t);
     if (count > 1) qsort(items.data, count, sizeof(uint64_t), compare_addresses);
-    uint64_t size = table_logical_size(table), previous = 0;
+    uint64_t previous = 0;
     for (size_t i = 0; i < count; i++) {
         uint64_t address = load_u64(items.data + i * sizeof(uint64_t));
         if (address != previous)
-            size += keyspace_logical_size(call->storages, (const struct item *)(uintptr_t)address);
+            add_item(sizes, call->storages, (const struct item *)(uintptr_t)address);
         previous = address;
     }
     buffer_clear(&items);
-    return size;
 }
 
-static uint64_t size_of_keys(const struct command_call *call, struct bytes positions) {
+static struct sizes size_of_keys(const struct command_call *call, struct bytes positions) {
+    struct sizes sizes = {0};
     if (call->command->id != COMMAND_ID_COPY && call->command->id != COMMAND_ID_MOVE)
-        return size_in_database(call, call->db, positions);
-    uint64_t size = 0;
-    for (unsigned db = 0; db < storages_database_count(call->storages); db++)
-        size += size_in_database(call, (uint8_t)db, positions);
-    return size;
+        add_database(&sizes, call, call->db, positions);
+    else
+        for (unsigned db = 0; db < storages_database_count(call->storages); db++)
+            add_database(&sizes, call, (uint8_t)db, positions);
+    return sizes;
+}
+
+/* A surplus that goes has freed no memory. So it is credited only as far as this unit has paid for
+ * one. If it goes because a packed set becomes a table, that charges the conversion. */
+static int64_t growth_between(const struct command_call *call, struct sizes before,
+                              struct sizes after) {
+    int64_t growth = (int64_t)(after.logical - before.logical);
+    if (LIKELY(before.surplus == 0 && after.surplus == 0)) return growth;
+    int64_t left = (int64_t)(call->storages->meter.surplus + after.surplus - before.surplus);
+    call->storages->meter.surplus = left < 0 ? 0 : (uint64_t)left;
+    return left < 0 ? growth - left : growth;
 }
 
 static int64_t run_on_one_key(struct command_call *call) {
     if (call->key_hash == 0) call->key_hash = storages_key_hash(call->storages, call->args[1]);
-    uint64_t before = size_of_one_key(call);
+    struct sizes before = size_of_one_key(call);
     call->command->run(call);
-    return (int64_t)(size_of_one_key(call) - before);
+    return growth_between(call, before, size_of_one_key(call));
 }
 
 static int64_t run_on_keys(struct command_call *call) {
     struct buffer positions = {0};
     /* With malformed arguments the command changes nothing, so any subset of its keys will do. */
     (void)command_key_positions(call->command, call->args, call->count, &positions);
-    uint64_t before = size_of_keys(call, buffer_bytes(&positions));
+    struct sizes before = size_of_keys(call, buffer_bytes(&positions));
     call->command->run(call);
-    uint64_t after = size_of_keys(call, buffer_bytes(&positions));
+    struct sizes after = size_of_keys(call, buffer_bytes(&positions));
     buffer_clear(&positions);
-    return (int64_t)(after - before);
+    return growth_between(call, before, after);
 }
 
 /* FLUSHALL and the like free an unknown amount, so the next refusal needs a new measurement. */

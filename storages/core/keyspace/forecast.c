@@ -313,28 +313,18 @@ static uint64_t stored_bytes(const struct forecast_command *queued) {
     return forecast_of_arguments(bytes, queued->count - 1);
 }
 
-/* Whether a write may be charged for converting the value. */
-static bool may_convert(const struct storages *storages, const struct item *item) {
-    enum { PACKED_SET_LOGICAL_MAX = 33 << 10 }; /* at the limits in packed_set.h */
-    if (is_packed(storages, item)) return true;
-    return item != NULL && item_type_of(item) == ITEM_SET &&
-           storages->level >= LEVEL_OF_PACKED_SETS &&
-           keyspace_value_logical_size(storages, ITEM_SET, item_value(item)) <=
-               PACKED_SET_LOGICAL_MAX;
-}
-
 /* Whether the write can be tried on a copy of its one key, which is absent or small. */
 static bool is_tried_alone(const struct storages *storages, const struct forecast_command *queued) {
     const struct command *command = queued->command;
     if (command->growth != GROWTH_BY_ARGUMENTS || !command_names_one_key(command)) return false;
     const struct item *item = keyspace_physical(storages, queued->db, queued->args[1]);
-    return item == NULL || may_convert(storages, item);
+    return item == NULL || is_packed(storages, item) || keyspace_surplus(storages, item) > 0;
 }
 
 /* For the other writes. A collection that is moved or copied may be converted under its new name.
- */
+ * `counted` has the items whose surplus is included already. */
 static uint64_t estimate(const struct storages *storages, const struct forecast_command *queued,
-                         struct buffer *positions) {
+                         struct buffer *positions, struct table *counted) {
     const struct command *command = queued->command;
     uint64_t bytes = stored_bytes(queued);
     bool converts = command->growth == GROWTH_MOVES || command->id == COMMAND_ID_COPY ||
@@ -342,7 +332,11 @@ static uint64_t estimate(const struct storages *storages, const struct forecast_
     for (size_t i = 0, keys = converts ? list_keys(queued, positions) : 0; i < keys; i++) {
         struct bytes key = key_at(queued, positions, i);
         const struct item *item = keyspace_physical(storages, queued->db, key);
-        if (may_convert(storages, item)) bytes += expanded_size(storages, item);
+        if (is_packed(storages, item)) bytes += expanded_size(storages, item);
+        uint64_t surplus = item == NULL ? 0 : keyspace_surplus(storages, item);
+        if (surplus == 0 || table_get(counted, key) != NULL) continue;
+        table_add(counted, (void *)(uintptr_t)item);
+        bytes += surplus;
     }
     return bytes;
 }
@@ -401,14 +395,16 @@ static uint64_t forecast_additions(struct storages *storages,
     const struct forecast_command **tried = memory_allocate(count * sizeof(*tried));
     uint32_t tried_count = 0;
     struct buffer positions = {0};
+    struct table *counted = storages_create_table(storages);
     bytes = 0;
     for (const struct forecast_command *queued = commands; queued < commands + count; queued++) {
         if (!writes(storages, queued) || queued->command->key_flags == NULL) continue;
         if (stored_bytes(queued) < MEMBER_MINIMUM_BYTES && is_tried_alone(storages, queued))
             tried[tried_count++] = queued;
         else
-            bytes += estimate(storages, queued, &positions);
+            bytes += estimate(storages, queued, &positions, counted);
     }
+    table_destroy(counted);
     if (bytes <= room) bytes += try_alone(storages, tried, tried_count, room - bytes);
     buffer_clear(&positions);
     memory_release(tried);

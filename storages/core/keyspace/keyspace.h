@@ -110,6 +110,8 @@ struct item_class {
     bool (*fits_listpack)(struct storages *storages, const void *value);
     /* Bytes to add to `logical_size` that depend on a cluster setting. */
     uint64_t (*overhead_size)(const void *value, const struct storages_settings *settings);
+    /* The part of `logical_size` that a node-local form may not take. It is equal on all nodes. */
+    uint64_t (*surplus)(const void *value, const struct storages_settings *settings);
     /* For forecast.h: how many times larger the value can get when a command stores the elements
      * of its table as another type. 0 means 1. */
     uint8_t copy_expansion;
@@ -175,6 +177,7 @@ void *item_value(const struct item *item);
 uint64_t keyspace_logical_size(const struct storages *storages, const struct item *item);
 uint64_t keyspace_value_logical_size(const struct storages *storages, enum item_type type,
                                      const void *value);
+uint64_t keyspace_surplus(const struct storages *storages, const struct item *item);
 
 /* --- changing (LOG commands only) ------------------------------------------------------------ */
 

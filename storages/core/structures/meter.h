@@ -46,6 +46,7 @@ struct meter {
     int64_t unit_limit;      /* the growth that the running command or transaction may reach */
     int64_t member_limit;    /* the same by `limit`; the lower of the two applies */
     uint64_t scratch_bytes;  /* outside the keyspace, and part of member_limit: a script's values */
+    uint64_t surplus;        /* that the running unit has added (item_class.surplus) */
     struct dry_run *dry_run; /* in the scratch state of forecast.c; otherwise NULL */
     struct gate_progress gate;
     /* Node-local: */

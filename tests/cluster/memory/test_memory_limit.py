@@ -381,20 +381,56 @@ def test_ample_memory():
         expect(transaction(client, [["SADD", key, "word"] for key in keys]), [1] * len(keys), "conversions")
 
 
-def test_packed_sets_that_become_tables():
+def copy_set(client, members, count):
+    keys = [f"set:{n}" for n in range(count)]
+    client.do("SADD", keys[0], *members)
+    for first in range(1, count, 5000):
+        expect(set(pipeline(client, [["COPY", keys[0], key] for key in keys[first:first + 5000]])), {1}, "the copies")
+    return keys
+
+
+@pytest.mark.parametrize("size, member", [(128, "last"), (127, "x" * 65)], ids=["many", "long"])
+def test_packed_sets_that_become_tables(size, member):
     """The logical size of a set does not show that its table takes five times the memory."""
     with limited([200], "0") as members:
         client = Connection(members[0])
-        keys = [f"set:{n}" for n in range(35000)]
-        client.do("SADD", keys[0], *(f"m{n:x}" for n in range(128)))
-        expect(set(pipeline(client, [["COPY", keys[0], key] for key in keys[1:]])), {1}, "the copies")
-        reply = transaction(client, [["SADD", key, "last"] for key in keys])
+        keys = copy_set(client, [f"m{n:x}" for n in range(size)], 35000)
+        reply = transaction(client, [["SADD", key, member] for key in keys])
         check(names_limit(reply), f"the transaction is refused: {str(reply)[:200]}")
         expect(set(transaction(client, [["SADD", key, "m0"] for key in keys])), {0}, "one that converts none runs")
-        script = "for n = 1, ARGV[1] do redis.call('SADD', 'set:' .. n - 1, 'last') end return 1"
+        script = f"for n = 1, ARGV[1] do redis.call('SADD', 'set:' .. n - 1, '{member}') end return 1"
         expect(client.do("EVAL", script, 0, 100), 1, "a script that converts a few")
         reply = client.do("EVAL", script, 0, len(keys))
         check("OOM" in str(reply), f"a script that converts all is stopped: {reply}")
+
+
+@pytest.mark.parametrize("width, count, removal, addition", [
+    pytest.param(3, 35000, "'DEL', key", "'SETRANGE', n, 5000, 'x'", id="deleted"),
+    pytest.param(3, 45000, "'DEL', key", "'SADD', key, string.rep('x', 65), unpack(ARGV, 3)", id="rebuilt"),
+    pytest.param(64, 12000, "'SREM', key, unpack(ARGV, 3)", "'SETRANGE', n, 12000, 'x'", id="holes")])
+def test_removals_from_packed_sets_free_little(width, count, removal, addition):
+    """A script must not spend their logical size, which is that of tables."""
+    with limited([200], "0") as (node,):
+        client = Connection(node)
+        members = [f"{n:0{width}}" for n in range(128)]
+        copy_set(client, members, count)
+        script = f"for n = 0, ARGV[1] - 1 do local key = 'set:' .. n redis.call({removal}) redis.call({addition}) end"
+        reply = client.do("EVAL", script, 0, count, *members)
+        check("OOM" in str(reply), f"the script is stopped: {reply}")
+
+
+def test_ordinary_work_on_small_sets_fits():
+    with limited([200], "0") as (node,):
+        client = Connection(node)
+        copy_set(client, [f"{n:060}" for n in range(128)], 2)
+        moves = [["SMOVE", f"set:{n % 2}", f"set:{1 - n % 2}", "job"] for n in range(10000)]
+        expect(transaction(client, [["SADD", "set:0", "job"], *moves]), [1] * 10001, "moves between two sets")
+        capped = [["SREM", "set:0", "job"], ["SADD", "set:0", "job"]] * 15000
+        expect(transaction(client, capped), [1] * 30000, "a set that crosses the limit again and again")
+        for first, second in (("'SREM', 'set:0', 'job'", "'SADD', 'set:0', 'job'"),
+                              ("'COPY', 'set:1', 'temporary'", "'DEL', 'temporary'")):
+            script = f"for n = 1, 40000 do redis.call({first}) redis.call({second}) end return 1"
+            expect(client.do("EVAL", script, 0), 1, script)
 
 
 def test_without_maxmemory():

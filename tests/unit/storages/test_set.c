@@ -145,18 +145,32 @@ Test(set, stays_packed_up_to_its_limits) {
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct set_limits limits = {512, cases[i].members_max, cases[i].size_max, i};
+        struct storages_settings settings = {.set_max_listpack_entries = cases[i].members_max,
+                                             .set_max_listpack_value = cases[i].size_max};
         struct set *set = set_create();
         for (int n = 0; n <= cases[i].packed; n++) {
             char member[300];
             snprintf(member, sizeof(member), "m%0*d", cases[i].size - 1, n);
-            uint64_t expected = n > 0 && n == cases[i].packed ? set_class.logical_size(set) : 0;
-            cr_assert_eq(set_unpacking_bytes(set, bytes_of_text(member), &limits), expected);
             cr_assert(set_add(set, bytes_of_text(member), &limits));
             cr_assert_not(set_add(set, bytes_of_text(member), &limits));
+            cr_assert_eq(set_class.surplus(set, &settings) > 0, n < cases[i].packed);
             cr_assert_eq(set_class.elements(set) == NULL, n < cases[i].packed, "case %zu: %d", i,
                          n);
         }
         set_check(set);
+        set_destroy(set);
+    }
+}
+
+/* No growth would show these conversions. */
+Test(set, lowered_limits_leave_a_set_packed) {
+    static const struct set_limits usual = {512, 128, 64, 0};
+    static const struct set_limits lowered[] = {{512, 1, 64, 0}, {512, 128, 1, 0}};
+    for (size_t i = 0; i < COUNT_OF(lowered); i++) {
+        struct set *set = set_create();
+        cr_assert(set_add(set, BYTES("one"), &usual) && set_add(set, BYTES("two"), &usual));
+        cr_assert(set_add(set, BYTES("three"), &lowered[i]));
+        cr_expect_null(set_class.elements(set), "case %zu", i);
         set_destroy(set);
     }
 }
@@ -654,9 +668,10 @@ static void run_on_both_forms(struct forms *forms, const char *line) {
         const struct set *other = set_of_key(forms->packed, key);
         cr_assert_eq(one == NULL, other == NULL, "%s", line);
         if (one == NULL) continue;
-        struct set_limits limits = set_limits_of(packed);
-        cr_assert_eq(set_unpacking_bytes(one, BYTES("new"), &limits),
-                     set_unpacking_bytes(other, BYTES("new"), &limits), "%s", line);
+        struct storages_settings settings = packed->settings;
+        for (int lowered = 0; lowered < 2; lowered++, settings.set_max_listpack_value = 30)
+            cr_assert_eq(set_class.surplus(one, &settings), set_class.surplus(other, &settings),
+                         "%s", line);
         cr_assert(set_is_integers(one) || set_class.elements(one) != NULL);
         cr_assert_eq(set_span(one), set_span(other), "%s", line);
         cr_assert_eq(set_class.digest(one), set_class.digest(other), "%s", line);
@@ -813,8 +828,8 @@ Test(set, intersecting_integers_counts_the_work_of_lookups) {
     fixture_destroy(fixture);
 }
 
-Test(set, outgrowing_the_packed_form_is_charged_from_its_level_on) {
-    enum { MEMBER = 32 + 1, TABLE = 256 + 2 * MEMBER };
+Test(set, a_surplus_that_goes_is_not_credited_from_its_level_on) {
+    enum { MEMBER = 32 + 1, SURPLUS = 29, TABLE = 256 + 2 * SURPLUS };
     static const struct {
         const char *line;
         int64_t growth, charge;
@@ -823,15 +838,16 @@ Test(set, outgrowing_the_packed_form_is_charged_from_its_level_on) {
         {"sadd s c", MEMBER, TABLE},
         {"sadd s d", MEMBER, 0},
         {"smove s t c", 0, TABLE},
-        {"sadd short long", MEMBER + 3, TABLE - MEMBER},
+        {"sadd short long", MEMBER + 3, TABLE - SURPLUS},
         {"sadd long longer", MEMBER + 5, 0},
+        {"srem u a", -MEMBER, SURPLUS},
     };
     for (int level = LEVEL_OF_PACKED_SETS - 1; level <= LEVEL_OF_PACKED_SETS; level++) {
         struct fixture *fixture = fixture_create();
         fixture_format(fixture, "%%level %d", level);
         fixture_run(fixture, "RAFT SET set-max-listpack-entries 2 set-max-listpack-value 3");
-        static const char *const lines[] = {"sadd s a b", "sadd t a b", "sadd short a",
-                                            "sadd long long"};
+        static const char *const lines[] = {"sadd s a b", "sadd t a b", "sadd u a b",
+                                            "sadd short a", "sadd long long"};
         for (size_t i = 0; i < COUNT_OF(lines); i++)
             fixture_run(fixture, lines[i]);
         fixture_run(fixture, "%room 100000");

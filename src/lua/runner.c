@@ -170,8 +170,9 @@ static struct run_result run_program(struct command_call *call,
         reply_error(call->reply, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
         return (struct run_result){0};
     }
-    if (UNLIKELY(call->restrictions & RESTRICT_WRITES) && shebang->is_there && !writes_nothing) {
-        reply_error(call->reply, REPLY_NO_REPLICAS);
+    const char *refusal = restriction_write_refusal(call->restrictions);
+    if (UNLIKELY(refusal != NULL) && shebang->is_there && !writes_nothing) {
+        reply_error(call->reply, refusal);
         return (struct run_result){0};
     }
     if (must_not_write && shebang->is_there && !writes_nothing) {

@@ -14,6 +14,7 @@
 #include "src/replica/session/tracking.h"
 #include "src/replica/source/source_apply.h"
 #include "src/replica/state/request_record.h"
+#include "storages/core/command/restrictions.h"
 #include "storages/generic/intake.h"
 #include "storages/snapshot/view.h"
 
@@ -316,6 +317,9 @@ static void complete_call(struct apply *apply, const struct command_record *reco
     call->origin = apply->header.origin;
     call->is_of_gateway = apply->remote != NULL;
     call->restrictions = record->restrictions;
+    /* The exception: without a log, no other node and no later start applies the record. */
+    if (UNLIKELY(apply->replica->restrictions != 0))
+        call->restrictions |= replica_restrictions(apply->replica) & RESTRICT_UNSAVED;
     call->is_out_of_memory = record_is_out_of_memory(record, call->command) ||
                              apply->admission == ADMISSION_RUN_OUT_OF_MEMORY;
 }

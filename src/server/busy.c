@@ -16,7 +16,6 @@
 #include "src/server/control/stop.h"
 #include "src/server/monitor/halt_log.h"
 #include "src/server/peer/watchdog.h"
-#include "src/server/persistence/final_dump.h"
 #include "src/server/persistence/marker_file.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/command/levels.h"
@@ -71,42 +70,42 @@ static _Noreturn void exit_inside(const struct poll *poll, bool gives_up) {
     struct server *server = poll->server;
     const struct apply_marker *marker = &server->apply_marker;
     bool is_stored = poll->script->is_logged && !config_is_memory_only(&server->config);
-    bool loses_data =
-        !gives_up && config_is_memory_only(&server->config) && final_dump_is_default(server);
     gives_up = gives_up && is_stored && marker->index > marker->completed_index;
     apply_marker_abandon(&server->apply_marker, gives_up);
     marker_file_abandon(server);
     log_script(server, poll->script,
-               gives_up ? "is still running. Exiting; the next start halts before it, and it is "
-                          "skipped when every member has halted there"
-               : loses_data
-                   ? "is still running. Exiting without a dump, so the later writes are lost"
+               gives_up    ? "is still running. Exiting; the next start halts before it, and it is "
+                             "skipped when every member has halted there"
                : is_stored ? "is still running. Exiting; the next start runs it again"
                            : "is still running. Exiting");
     listeners_close(server);
     daemon_remove_pid(&server->config);
     log_flush();
-    _exit(loses_data ? 1 : 0);
+    _exit(0);
 }
 
-static void plan_exit(struct server *server, bool at_once) {
+/* No dump can be written before the script ends. */
+static void plan_exit(struct server *server, struct stop_options options) {
     if (server->busy.exit_us != 0) return;
     uint64_t timeout_us = (uint64_t)CONFIG_NUMBER(&server->config, SHUTDOWN_TIMEOUT) * 1000000;
-    server->busy.exit_us = clock_us() + (at_once ? 0 : timeout_us);
+    bool needs_dump = server_stop_needs_dump(server, options);
+    server->busy.exit_us = needs_dump ? UINT64_MAX : clock_us() + (options.now ? 0 : timeout_us);
     log_line(&server->log, LOG_LEVEL_WARNING,
-             "Shutdown requested while a script runs: waiting for it up to shutdown-timeout");
+             "Shutdown requested while a script runs: waiting for it %s",
+             needs_dump ? "in order to save. SHUTDOWN NOSAVE exits at once"
+                        : "up to shutdown-timeout");
 }
 
 /* The signals are blocked and go to a signalfd, so they stay pending for the event loop. */
 static void look_at_signals(struct server *server) {
     static const int numbers[] = {SIGTERM, SIGINT};
     sigset_t pending;
-    if (server->stop_phase != STOP_NONE) plan_exit(server, false);
+    if (server->stop_phase != STOP_NONE) plan_exit(server, (struct stop_options){0});
     if (sigpending(&pending) != 0) return;
     for (size_t i = 0; i < COUNT_OF(numbers); i++) {
         if (sigismember(&pending, numbers[i]) != 1) continue;
         struct stop_options options = stop_options_of_signal(server, numbers[i]);
-        if (server_why_ignore_signal(server, options) == NULL) plan_exit(server, options.now);
+        if (server_why_ignore_signal(server, options) == NULL) plan_exit(server, options);
     }
 }
 
@@ -154,8 +153,9 @@ static bool answer_stats(struct poll *poll, struct command_call *call) {
 
 /* A plain SHUTDOWN stays in the socket, so it runs as usual if the script ends in time. */
 static bool answer_shutdown(struct poll *poll, struct command_call *call) {
-    if (call->count == 1) {
-        plan_exit(poll->server, false);
+    const struct stop_options plain = {0};
+    if (call->count == 1 && !server_stop_needs_dump(poll->server, plain)) {
+        plan_exit(poll->server, plain);
         return false;
     }
     bool nosave = false, has_other = false;

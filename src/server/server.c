@@ -565,6 +565,7 @@ static void on_signal(struct ev_loop *loop, struct ev_signal *watcher, int event
         return;
     }
     log_line(&server->log, LOG_LEVEL_WARNING, "Received %s, shutting down...", name);
+    if (server->stop_phase != STOP_NONE) options.force = interrupts; /* Only Ctrl-C insists. */
     server_stop(server, options);
 }
 

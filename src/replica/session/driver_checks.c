@@ -93,7 +93,7 @@ static uint8_t restrictions_of(const struct replica *replica, const struct sessi
 }
 
 uint8_t script_restrictions(const struct replica *replica, const struct session *session) {
-    uint8_t restrictions = restrictions_of(replica, session);
+    uint8_t restrictions = restrictions_of(replica, session) & (uint8_t)~RESTRICT_UNSAVED;
     return restrictions != 0 && can_log_restrictions(replica, session) ? restrictions : 0;
 }
 
@@ -114,12 +114,13 @@ struct verdict check_restricted_command(struct replica *replica, const struct se
                                         const struct command *command, struct bytes first) {
     uint8_t restrictions = restrictions_of(replica, session);
     const char *text = restriction_refusal(restrictions, command);
-    if (text != NULL && (restrictions & RESTRICT_WRITES) == 0) text = flush_refusal(replica, text);
-    if ((restrictions & RESTRICT_WRITES) != 0 && command->declares_writes != NULL) {
+    const char *write_refusal = restriction_write_refusal(restrictions);
+    if (text != NULL && write_refusal == NULL) text = flush_refusal(replica, text);
+    if (write_refusal != NULL && command->declares_writes != NULL) {
         bool writes = can_log_restrictions(replica, session)
                           ? command->declares_writes(replica->storages, first)
                           : !command->only_reads(replica->storages, first);
-        if (writes) text = REPLY_NO_REPLICAS;
+        if (writes) text = write_refusal;
     }
     return text == NULL ? verdict_run() : verdict_refuse(REASON_NOT_ALLOWED, text);
 }

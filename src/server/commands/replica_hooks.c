@@ -11,7 +11,6 @@
 #include "src/server/control/startup_driver.h"
 #include "src/server/control/witness.h"
 #include "src/server/peer/watchdog.h"
-#include "src/server/persistence/saver.h"
 #include "src/server/replication/source.h"
 #include "src/server/startup/setting_values.h"
 #include "src/server/state/memory_release.h"
@@ -145,11 +144,6 @@ static bool reads_stale_source(const struct server *server, const struct command
                      (source->phase == SOURCE_STREAMING && !source->is_linked));
 }
 
-static bool stops_writes(const struct server *server, const struct command *command) {
-    return saver_stops_writes(server) && needs_log(command) &&
-           (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0;
-}
-
 struct verdict commands_admit(struct session *session, const struct command *command) {
     const struct server *server = session->server;
     if (UNLIKELY(server->startup->may_hold) && session->owner != NULL) {
@@ -205,10 +199,6 @@ struct verdict commands_admit(struct session *session, const struct command *com
     if (UNLIKELY(server->write_refusal != NULL) && needs_log(command) &&
         !may_be_forwarded(session, command))
         return verdict_refuse(REASON_UNAVAILABLE, server->write_refusal);
-    if (UNLIKELY(server->has_failed_to_save) && client != NULL && stops_writes(server, command))
-        return verdict_refuse(REASON_UNAVAILABLE,
-                              "MISCONF the last background save has failed, so writes are refused: "
-                              "see the server log, or set stop-writes-on-bgsave-error no");
     if (UNLIKELY(!CONFIG_IS_ON(&server->config, REPLICA_SERVE_STALE_DATA)) && client != NULL &&
         reads_stale_source(server, command))
         return verdict_refuse(REASON_SOURCE, commands_master_down);

@@ -10,7 +10,6 @@
 #include "src/server/monitor/info.h"
 #include "src/server/monitor/source_info.h"
 #include "src/server/os/version.h"
-#include "src/server/persistence/final_dump.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/psync/psync.h"
 #include "storages/core/keyspace/compatibility.h"
@@ -174,10 +173,8 @@ static void run_shutdown(struct command_call *call) {
     } else if (abort) {
         reply_error(call->reply, "ERR This shutdown is too far on to be aborted.");
     } else {
-        /* Without a log, the dump is the only copy, so a failed save must stop the shutdown. */
-        const struct server *server = call_server(call);
-        options.save |= !options.nosave && config_is_memory_only(&server->config) &&
-                        final_dump_is_default(server);
+        options.save |= server_stop_needs_dump(call_server(call), options);
+        options.has_saved = options.save; /* by save_first() */
         struct shutdown_task *shutdown = memory_allocate(sizeof(*shutdown));
         *shutdown = (struct shutdown_task){.task = {.poll = poll_shutdown, .release = task_free},
                                            .options = options};

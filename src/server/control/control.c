@@ -18,6 +18,7 @@
 #include "src/server/net/credentials.h"
 #include "src/server/os/crash.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/persistence/saver.h"
 #include "src/server/psync/min_replicas.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/state/memory_release.h"
@@ -369,6 +370,7 @@ bool server_reconfigure(struct server *server, const struct config *wanted,
         process_memory_report_room(server);
         server_tell_unfit(server);
         min_replicas_update(server);
+        if (server->saver != NULL) saver_restrict_writes(server->saver);
         replica_set_sync(server->replica, server_sync_mode(&server->config));
         return true;
     }

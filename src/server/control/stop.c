@@ -24,6 +24,7 @@ enum { HAND_OVER_ELECTIONS = 3 };
 struct stop {
     uint64_t since_us, deadline_us;
     bool skips_draining, saves, is_drained;
+    bool saves_first; /* HANDING_OVER waits for `dump` */
     struct final_dump dump;
     uint64_t linger_since_us;      /* 0: leadership is not transferred yet */
     uint64_t redirect_since_us;    /* 0: clients are not redirected */
@@ -303,8 +304,31 @@ static void end_serving(struct server *server) {
         begin_draining(server);
 }
 
+static bool wants_dump(const struct server *server, struct stop_options options) {
+    return options.save || (!options.nosave && final_dump_is_default(server));
+}
+
+bool server_stop_needs_dump(const struct server *server, struct stop_options options) {
+    return wants_dump(server, options) && runs(server) && final_dump_is_essential(server);
+}
+
+static bool owes_essential_dump(const struct server *server) {
+    return server->stop->saves && server->stop_phase != STOP_CLOSING &&
+           final_dump_is_essential(server);
+}
+
+static void give_up_dump(struct server *server) {
+    server->has_lost_data = true;
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "Exiting without a dump, so the writes since the last save are lost");
+}
+
 void server_stop(struct server *server, struct stop_options options) {
     if (server->stop_phase != STOP_NONE) { /* asked twice: at once */
+        if (owes_essential_dump(server) && !options.nosave) {
+            if (!options.force) return;
+            give_up_dump(server);
+        }
         if (server->stop_phase != STOP_CLOSING) begin_closing(server);
         server->stop_now = true;
         return;
@@ -318,8 +342,11 @@ void server_stop(struct server *server, struct stop_options options) {
         begin_closing(server);
         return;
     }
-    server->stop->saves = options.save || (!options.nosave && final_dump_is_default(server));
-    if (server->stop->skips_draining && !options.failover) {
+    server->stop->saves = wants_dump(server, options);
+    server->stop->saves_first =
+        server_stop_needs_dump(server, options) && !options.has_saved && !options.force;
+    server->stop->dump = (struct final_dump){0};
+    if (server->stop->skips_draining && !options.failover && !server->stop->saves_first) {
         end_serving(server);
         return;
     }
@@ -340,10 +367,27 @@ bool server_serve_on(struct server *server) {
     return true;
 }
 
+/* The listeners and clients stay until a save has succeeded. True when it has ended. */
+static bool tend_first_save(struct server *server) {
+    struct stop *stop = server->stop;
+    if (!final_dump_tend(&stop->dump, server)) return false;
+    if (stop->dump.has_failed && owes_essential_dump(server) && !stdin_watch_has_ended()) {
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Not shutting down, because unsaved data would be lost: make the save succeed, or "
+                 "use SHUTDOWN NOSAVE");
+        return server_serve_on(server);
+    }
+    stop->saves_first = false;
+    stop->dump = (struct final_dump){0};
+    stop->deadline_us += clock_us() - stop->since_us;
+    return true;
+}
+
 bool server_tend_stop(struct server *server) {
     enum stop_phase phase = server->stop_phase;
     if (phase == STOP_NONE || phase == STOP_CLOSING) return false;
     stdin_watch_postpone_exit(); /* A large dump may take minutes. */
+    if (server->stop->saves_first) return tend_first_save(server);
     uint64_t now_us = clock_us();
     bool is_over = now_us >= server->stop->deadline_us;
     if (phase == STOP_HANDING_OVER && (is_over || may_stop_serving(server, now_us)))
@@ -354,8 +398,10 @@ bool server_tend_stop(struct server *server) {
     uint64_t clients = server->client_count;
     bool was_drained = stop->is_drained;
     if (!was_drained) stop->is_drained = drain(server, now_us);
-    if (stop->is_drained && (!stop->saves || final_dump_tend(&stop->dump, server)))
+    if (stop->is_drained && (!stop->saves || final_dump_tend(&stop->dump, server))) {
+        if (stop->dump.has_failed && owes_essential_dump(server)) give_up_dump(server);
         begin_closing(server);
+    }
     return server->client_count < clients || stop->is_drained != was_drained ||
            server->stop_phase != phase;
 }

@@ -24,6 +24,7 @@ struct stop_options {
     bool safe;         /* only if the other voters are a majority */
     bool save, nosave; /* with neither, a single node that has `save` points writes a dump */
     bool force;        /* server_why_not_stop() finds no reason */
+    bool has_saved;    /* the caller has done the first save of server_stop_needs_dump() */
 };
 
 /* NULL, or why `safe` or `failover` forbids the stop. */
@@ -32,7 +33,10 @@ const char *server_why_not_stop(const struct server *server, struct stop_options
 struct stop_options stop_options_of_signal(const struct server *server, int number);
 /* Like server_why_not_stop(). For a signal, `failover` only means: as far as possible. */
 const char *server_why_ignore_signal(const struct server *server, struct stop_options options);
-/* Asked twice: the end at once. */
+/* Whether such a stop would lose data without its dump. As in Redis, it then begins with a save,
+ * and the node serves on if that fails, unless `force` is set or standard input has ended. */
+bool server_stop_needs_dump(const struct server *server, struct stop_options options);
+/* Asked twice: the end at once. Only `nosave` and `force` interrupt a dump that is needed. */
 void server_stop(struct server *server, struct stop_options options);
 /* SHUTDOWN ABORT: serves on. False if that is not possible, or no stop is under way. */
 bool server_serve_on(struct server *server);

@@ -14,6 +14,11 @@ bool final_dump_is_default(const struct server *server) {
            identity_known(&server->identity).count == 1;
 }
 
+bool final_dump_is_essential(const struct server *server) {
+    return config_is_memory_only(&server->config) &&
+           storages_incomplete_error(replica_storages(server->replica)) == NULL;
+}
+
 bool final_dump_has_all_writes(const struct server *server) {
     const struct saver_figures *figures = saver_figures(server->saver);
     return figures->saves_finished > 0 && figures->last_save_error == ERROR_NONE &&
@@ -39,13 +44,13 @@ static bool can_save(const struct replica *replica) {
            (replica_outage(replica) != OUTAGE_OWN_DISK || replica_files_are_deleted(replica));
 }
 
-static bool fail(struct server *server) {
-    server->has_lost_data = config_is_memory_only(&server->config);
+static bool fail(struct final_dump *dump, const struct server *server) {
+    dump->has_failed = true;
     log_line(&server->log, LOG_LEVEL_WARNING, "Shutdown: %s was not updated%s",
              CONFIG_STRING(&server->config, DBFILENAME),
-             server->has_lost_data                        ? ", so the later writes are lost"
-             : replica_files_are_deleted(server->replica) ? ""
-                                                          : ", but the Raft log has all data");
+             config_is_memory_only(&server->config) || replica_files_are_deleted(server->replica)
+                 ? ""
+                 : ", but the Raft log has all data");
     return true;
 }
 
@@ -53,10 +58,11 @@ bool final_dump_tend(struct final_dump *dump, struct server *server) {
     if (replica_is_witness(server->replica)) return true;
     const struct saver_figures *figures = saver_figures(server->saver);
     if (dump->saves_finished != 0 && figures->saves_finished >= dump->saves_finished)
-        return figures->last_save_error == ERROR_NONE || fail(server);
+        return figures->last_save_error == ERROR_NONE || fail(dump, server);
     uint64_t now_us = clock_us();
     if (dump->active_us == 0 || figures->began_ms != 0) dump->active_us = now_us;
-    if (!can_save(server->replica) || now_us - dump->active_us > idle_limit_us) return fail(server);
+    if (!can_save(server->replica) || now_us - dump->active_us > idle_limit_us)
+        return fail(dump, server);
     saver_hurry(server->saver);
     if (dump->saves_finished != 0 || saver_is_saving(server->saver)) return false;
     if (is_current(server)) return true;

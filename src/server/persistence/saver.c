@@ -24,6 +24,7 @@
 #include "src/server/state/memory_release.h"
 #include "src/server/state/process_memory.h"
 #include "storages/core/cluster/shard_state.h"
+#include "storages/core/command/restrictions.h"
 
 /* The file of saver_rescue(). */
 struct rescue {
@@ -58,6 +59,7 @@ struct saver {
     bool in_background;  /* likewise, by BGSAVE */
     bool is_awaited;     /* likewise, by SAVE or SHUTDOWN */
     bool is_for_save;    /* the snapshot under way: it began after that */
+    bool has_failed;     /* a background save, and no save has succeeded since */
     uint64_t counted_us; /* since when the save directive counts */
     uint64_t failed_us;  /* when the last save failed; its points pause */
     uint64_t snapshot_failed_us;
@@ -223,8 +225,8 @@ static void end_save(struct saver *saver, enum error error) {
     figures->began_ms = 0;
     figures->last_save_error = error;
     if (error == ERROR_NONE || (error != ERROR_REFUSED && !saver->is_awaited))
-        saver->server->has_failed_to_save =
-            error != ERROR_NONE && config_is_memory_only(&saver->server->config);
+        saver->has_failed = error != ERROR_NONE;
+    saver_restrict_writes(saver);
     if (error == ERROR_NONE) {
         figures->dumps++;
         figures->changes_at_save = saver->changes;
@@ -516,8 +518,15 @@ bool saver_is_rewriting(const struct saver *saver) {
 }
 
 bool saver_stops_writes(const struct server *server) {
-    return server->has_failed_to_save && CONFIG_STRING(&server->config, SAVE)[0] != '\0' &&
-           CONFIG_IS_ON(&server->config, STOP_WRITES_ON_BGSAVE_ERROR);
+    return (replica_restrictions(server->replica) & RESTRICT_UNSAVED) != 0;
+}
+
+void saver_restrict_writes(const struct saver *saver) {
+    const struct config *config = &saver->server->config;
+    replica_restrict(saver->server->replica, RESTRICT_UNSAVED,
+                     saver->has_failed && config_is_memory_only(config) &&
+                         CONFIG_STRING(config, SAVE)[0] != '\0' &&
+                         CONFIG_IS_ON(config, STOP_WRITES_ON_BGSAVE_ERROR));
 }
 
 bool saver_rewrites_next(const struct saver *saver) {

@@ -40,6 +40,8 @@ bool saver_is_saving(const struct saver *saver);
 bool saver_is_rewriting(const struct saver *saver);
 /* stop-writes-on-bgsave-error, which applies only where there is no Raft log. */
 bool saver_stops_writes(const struct server *server);
+/* Updates that after a change of the configuration. */
+void saver_restrict_writes(const struct saver *saver);
 /* Another one was asked for, and waits for the save's. */
 bool saver_rewrites_next(const struct saver *saver);
 /* Requires that no save is. The one that follows has all that was committed before.

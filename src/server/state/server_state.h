@@ -251,11 +251,9 @@ struct server {
     enum stop_phase stop_phase; /* stop.c */
     bool is_leaving;            /* is to lead no more: it stops */
     bool stopping, stop_now;    /* CLOSING; and that at once */
-    bool has_failed_to_save;    /* in the background, with raft-log no: saver_stops_writes() */
-    bool
-        has_lost_data; /* with raft-log no, the dump at shutdown has failed: the exit status is 1 */
-    const char *write_refusal; /* the error while no node has room for writes; else NULL */
-    bool lacks_replicas;       /* min_replicas.h */
+    bool has_lost_data;         /* for lack of an essential dump (final_dump.h): exit status 1 */
+    const char *write_refusal;  /* the error while no node has room for writes; else NULL */
+    bool lacks_replicas;        /* min_replicas.h */
     struct last_run *last_run;
     struct import *import; /* the dump.rdb that this start takes over; else NULL */
     uint64_t loaded_us;    /* the last turn in which the node had its data: replica_is_unloaded() */

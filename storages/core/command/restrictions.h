@@ -10,6 +10,8 @@
 enum restriction {
     RESTRICT_WRITES = 1,  /* CONFIG SET min-replicas-to-write, to a value that cannot be met */
     RESTRICT_FLUSHES = 2, /* REPLICAOF NO ONE on a follower, which in Redis would detach it */
+    /* stop-writes-on-bgsave-error. Only a single node without a log has it, so no record does. */
+    RESTRICT_UNSAVED = 4,
 };
 
 enum { COMMAND_ID_REPLICAOF = 785, COMMAND_ID_SLAVEOF };
@@ -21,10 +23,18 @@ enum { COMMAND_ID_REPLICAOF = 785, COMMAND_ID_SLAVEOF };
     "use RAFT LEAVE to remove the node. To flush the cluster, use another node, or first send "    \
     "this one REPLICAOF"
 
+/* The error for a write under these restrictions, or NULL. */
+static inline const char *restriction_write_refusal(uint8_t restrictions) {
+    if ((restrictions & RESTRICT_UNSAVED) != 0)
+        return "MISCONF the last background save has failed, so writes are refused: see the server "
+               "log, or set stop-writes-on-bgsave-error no";
+    return (restrictions & RESTRICT_WRITES) != 0 ? REPLY_NO_REPLICAS : NULL;
+}
+
 /* The error for a command that these restrictions forbid, or NULL. */
 static inline const char *restriction_refusal(uint8_t restrictions, const struct command *command) {
-    if ((restrictions & RESTRICT_WRITES) != 0 && (command->flags & COMMAND_WRITE) != 0)
-        return REPLY_NO_REPLICAS;
+    const char *refusal = restriction_write_refusal(restrictions);
+    if (refusal != NULL && (command->flags & COMMAND_WRITE) != 0) return refusal;
     if ((restrictions & RESTRICT_FLUSHES) != 0 &&
         (strcmp(command->name, "flushall") == 0 || strcmp(command->name, "flushdb") == 0))
         return REPLY_NOT_DETACHED " with the address of any member";

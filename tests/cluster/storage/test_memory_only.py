@@ -298,13 +298,59 @@ def test_failed_saves(directory, program, arguments):
     expect(restart(node).ask("GET n"), "3", "the dump at shutdown")
 
 
-def test_failed_dump_at_a_signal(directory):
+@SERVERS
+def test_scripts_after_a_failed_save(directory, program, arguments):
     make_read_only(directory)
-    node, client = serve(directory, *MEMORY, "--save", "3600 1000")
+    node, client = serve(directory, *arguments, "--save", "3600 1000", program=program)
+    expect([client.ask(command) for command in ("SET k 1", "MULTI", "INCR k")], ["+OK", "+OK", "+QUEUED"], "before")
+    other = Connection(node)
+    other.ask("BGSAVE")
+    await_fact(lambda: other.info("rdb_last_bgsave_status") == "err", "the save fails")
+    check("MISCONF" in client.ask("EXEC"), "a transaction that was queued before is refused")
+    read, write = "return redis.call('GET', 'k')", "return redis.call('INCR', 'k')"
+    for script in (write, f"#!lua\n{read}"):
+        check((reply := client.do("EVAL", script, 0)).startswith("-MISCONF"), f"{script}: {reply}")
+    for script in (read, f"#!lua flags=no-writes\n{read}", f"redis.pcall('INCR', 'k') {read}"):
+        expect(client.do("EVAL", script, 0), "1", script)
+
+
+@SERVERS
+@pytest.mark.parametrize("how", ["default", "now"])
+def test_failed_dump_at_a_signal(directory, program, arguments, how):
+    make_read_only(directory)
+    node, client = serve(directory, *arguments, "--save", "3600 1000", "--shutdown-on-sigterm", how, program=program)
     client.ask("INCR n")
     node.process.terminate()
-    expect(node.process.wait(PATIENCE_SECONDS), 1, "the exit status")
-    check("the later writes are lost" in node.log(), "the log")
+    await_fact(lambda: re.search("Not shutting down|Errors trying to shut down", node.log()), "the stop is cancelled")
+    expect([client.ask("GET n"), Connection(node).ask("GET n")], ["1"] * 2, "old and new clients are served")
+    directory.chmod(0o755)
+    node.process.terminate()
+    expect([node.process.wait(PATIENCE_SECONDS), restart(node).ask("GET n")], [0, "1"], "the next signal")
+
+
+def test_failed_dump_that_cannot_cancel_the_stop(directory):
+    make_read_only(directory)
+    for arguments in (["--exit-with-stdin", "yes"], ["--shutdown-on-sigterm", "force"]):
+        node = in_directory(directory, *MEMORY, "--save", "3600 1000", *arguments)
+        with open(node.log_path, "w", encoding="utf-8") as log:
+            process = subprocess.Popen(node.command, stdin=subprocess.PIPE, stdout=log)
+        scope.on_exit(process.kill)
+        await_fact(lambda node=node: node.ask("INCR n") == b":1\r\n", "it serves")
+        process.stdin.close()
+        if "force" in arguments:
+            process.terminate()
+        expect(process.wait(PATIENCE_SECONDS), 1, f"the exit status with {arguments}")
+        check("since the last save are lost" in node.log(), "the log")
+
+
+def test_second_request_to_stop_keeps_the_dump(directory):
+    node, client = serve(directory, *MEMORY, *DEBUG, "--save", "3600 1000000")
+    client.ask("DEBUG POPULATE 100000")
+    node.process.terminate()
+    replicas.await_log(node, "Received SIGTERM")
+    node.process.terminate()
+    node.process.wait(PATIENCE_SECONDS)
+    expect(restart(node).ask("DBSIZE"), 100000, "the data")
 
 
 def test_dump_has_all_kinds_of_data(directory):
@@ -328,14 +374,17 @@ def test_dump_has_all_kinds_of_data(directory):
 
 @pytest.mark.no_sanitizers
 def test_shutdown_during_a_script(directory):
-    for words, status in ((["SHUTDOWN", "NOSAVE"], 0), (["SHUTDOWN"], 1)):
+    for command, words, files in (("EVAL", "SHUTDOWN NOSAVE", []), ("EVAL_RO", "SCRIPT KILL", ["dump.rdb"])):
         node, client = serve(directory, *MEMORY, "--busy-reply-threshold", "10", "--shutdown-timeout", "0",
-                             "--save", "3600 1000")
-        client.send("EVAL", "redis.call('SET', 'k', 1) while true do end", 0)
+                             "--save", "3600 1000", "--lua-budget", str(2**62))
+        client.send(command, "redis.pcall('SET', 'k', 1) while true do end", 0)
         replicas.await_log(node, "has exceeded busy-reply-threshold")
-        (other := Connection(node)).send(*words)
-        expect([node.process.wait(PATIENCE_SECONDS), contents(directory)], [status, {}], f"{words}")
-        check(other.ends() and "the next start" not in node.log(), "the log promises no replay")
+        check((other := Connection(node)).ask("SHUTDOWN").startswith("-BUSY"), "SHUTDOWN could not save")
+        node.process.terminate()
+        replicas.await_log(node, "waiting for it in order to save")
+        other.send(*words.split())
+        expect([node.process.wait(PATIENCE_SECONDS), os.listdir(directory)], [0, files], words)
+        check("the next start" not in node.log(), "the log promises no replay")
 
 
 def test_cancelled_save_leaves_no_file(directory):

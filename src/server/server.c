@@ -518,7 +518,8 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     process_memory_read_limit(server);
     manage_memory(server);
     storages_set_access_clock(replica_storages(server->replica), (uint32_t)(now_us / 1000000));
-    saver_cron(server->saver);
+    const struct command *flushall = command_by_id(server->registry, COMMAND_ID_FLUSHALL);
+    saver_cron(server->saver, observer_figures(server->observer, flushall)->calls);
     psync_cron(server);
     min_replicas_update(server);
     server_tell_unfit(server);

@@ -179,7 +179,14 @@ static enum verdict judge(const char *name) {
 }
 
 bool own_files_have_orphans(void) {
-    return judge(VOTE_NAME) == VERDICT_ORPHANED || judge(VOTE_COPY_NAME) == VERDICT_ORPHANED;
+    DIR *directory = opendir(".");
+    if (directory == NULL) return false;
+    const struct dirent *entry;
+    while ((entry = readdir(directory)) != NULL && judge(entry->d_name) != VERDICT_ORPHANED)
+        continue;
+    bool is_found = entry != NULL;
+    closedir(directory);
+    return is_found;
 }
 
 /* Adds a foreign name to the list. Any other obstacle is an error of its own. */

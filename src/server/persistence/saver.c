@@ -51,6 +51,8 @@ struct saver {
     uint64_t changes;     /* so far when it began */
     uint64_t digest;      /* the rolling digest at that time */
     uint64_t used_memory; /* then, bytes */
+    uint64_t flushes;     /* flushes_seen then */
+    uint64_t flushes_seen, flushes_at_save;
     uint64_t made_told, failed_told;
 
     struct backup_files *backup_files;
@@ -180,6 +182,7 @@ static struct snapshot_options note_beginning(struct saver *saver) {
     };
     saver->changes = replica_statistics(server->replica)->commands_changing;
     saver->digest = storages_rolling_digest(replica_storages(server->replica));
+    saver->flushes = saver->flushes_seen;
     saver->used_memory = options.used_memory;
     saver->began_us = clock_us();
     return options;
@@ -231,6 +234,7 @@ static void end_save(struct saver *saver, enum error error) {
         figures->dumps++;
         figures->changes_at_save = saver->changes;
         figures->saved_digest = saver->digest;
+        saver->flushes_at_save = saver->flushes;
         saver->counted_us = clock_us();
         saver->figures.save_failures = 0;
     } else {
@@ -602,8 +606,9 @@ static void warn_if_partial(const struct server *server) {
 }
 
 /* save SECONDS CHANGES …: as Redis does it. */
-void saver_cron(struct saver *saver) {
+void saver_cron(struct saver *saver, uint64_t flushes) {
     const struct server *server = saver->server;
+    saver->flushes_seen = flushes;
     if (saver_is_busy(saver) || !replica_snapshot_may_begin(server->replica)) return;
     retry_failed_snapshot(saver);
     if (lacks_data(saver)) return;
@@ -616,6 +621,10 @@ void saver_cron(struct saver *saver) {
     uint64_t changes =
         replica_statistics(server->replica)->commands_changing - saver->figures.changes_at_save;
     const char *points = CONFIG_STRING(&server->config, SAVE);
+    /* As in Redis, FLUSHALL saves at once. Without a log, a restart would bring the keys back. */
+    if (config_is_memory_only(&server->config) && *points != '\0' &&
+        flushes != saver->flushes_at_save)
+        points = "0 1";
     char *end;
     for (; *points != '\0'; points = end) {
         uint64_t after_s = strtoull(points, &end, 10);

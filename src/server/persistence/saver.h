@@ -22,7 +22,7 @@ void saver_tend(struct saver *saver, enum error obstacle);
 /* The saver also writes the snapshots that become the files of CLUSTER BACKUP. */
 struct backup_files *saver_backup_files(const struct saver *saver);
 /* Once a cron call: the save directive's points. */
-void saver_cron(struct saver *saver);
+void saver_cron(struct saver *saver, uint64_t flushes /* calls of FLUSHALL so far */);
 /* A snapshot or a save is wanted or under way. */
 bool saver_is_busy(const struct saver *saver);
 

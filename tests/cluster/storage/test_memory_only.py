@@ -130,9 +130,12 @@ def test_directory_of_a_release(directory, release):
     data.chmod(0o555)
     check("durable node's files" in refusal(data, *FLAGS), "and so are the flags, where it cannot write")
     data.chmod(0o755)
-    (data / "node").rename(directory / "identity")
-    check("durable node's files" in refusal(data, *MEMORY), "also without the file node")
-    (directory / "identity").rename(data / "node")
+    lost = [data / "node", *data.glob("vote*")]
+    for path in lost:
+        path.rename(f"{path}-moved")
+        check("durable node's files" in refusal(data, *MEMORY), f"also without the file {path.name}")
+    for path in lost:
+        os.rename(f"{path}-moved", path)
     expect(contents(data), before, "the files")
     _, client = serve(data, *FLAGS)
     check(client.info("memory_only") == "0" and client.ask("DBSIZE") > 0, "with the flags, it serves its data")
@@ -270,6 +273,15 @@ def test_restart(directory, program, arguments):
 
 
 @SERVERS
+def test_flushall_saves(directory, program, arguments):
+    node, client = serve(directory, *arguments, "--save", "3600 1000", program=program)
+    for flush in (["FLUSHALL"], ["EVAL", "return redis.call('FLUSHALL')", 0]):
+        expect([client.ask("SET secret 1"), client.ask("SAVE"), client.do(*flush)], ["+OK"] * 3, flush)
+        await_fact(lambda: b"secret" not in (directory / "dump.rdb").read_bytes(), "the dump is replaced")
+        expect((client := restart(node)).ask("DBSIZE"), 0, "the keys do not return")
+
+
+@SERVERS
 def test_two_instances(directory, program, arguments):
     (first, one), (_, two) = (serve(directory, *arguments, program=program) for _ in range(2))
     expect([one.ask("SET k one"), one.ask("SAVE"), two.ask("GET k")], ["+OK", "+OK", None], "they are separate")
@@ -374,10 +386,11 @@ def test_dump_has_all_kinds_of_data(directory):
 
 @pytest.mark.no_sanitizers
 def test_shutdown_during_a_script(directory):
-    for command, words, files in (("EVAL", "SHUTDOWN NOSAVE", []), ("EVAL_RO", "SCRIPT KILL", ["dump.rdb"])):
+    for start_of_script, words, files in (("redis.call('SET', 'k', 1)", "SHUTDOWN NOSAVE", []),
+                                          ("#!lua flags=no-writes\n", "SCRIPT KILL", ["dump.rdb"])):
         node, client = serve(directory, *MEMORY, "--busy-reply-threshold", "10", "--shutdown-timeout", "0",
                              "--save", "3600 1000", "--lua-budget", str(2**62))
-        client.send(command, "redis.pcall('SET', 'k', 1) while true do end", 0)
+        client.send("EVALSHA", client.do("SCRIPT", "LOAD", f"{start_of_script} while true do end"), 0)
         replicas.await_log(node, "has exceeded busy-reply-threshold")
         check((other := Connection(node)).ask("SHUTDOWN").startswith("-BUSY"), "SHUTDOWN could not save")
         node.process.terminate()

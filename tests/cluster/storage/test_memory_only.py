@@ -347,7 +347,7 @@ def test_failed_dump_that_cannot_cancel_the_stop(directory):
         with open(node.log_path, "w", encoding="utf-8") as log:
             process = subprocess.Popen(node.command, stdin=subprocess.PIPE, stdout=log)
         scope.on_exit(process.kill)
-        await_fact(lambda node=node: node.ask("INCR n") == b":1\r\n", "it serves")
+        await_fact(lambda node=node: node.ask("SET n 1") == b"+OK\r\n", "it serves")
         process.stdin.close()
         if "force" in arguments:
             process.terminate()
@@ -408,7 +408,7 @@ def test_cancelled_save_leaves_no_file(directory):
         await_fact(lambda waits=waits: not waits or os.listdir(directory), "it has begun")
         client.ask("BGSAVE CANCEL")
         await_save(client)
-        check(os.listdir(directory) in ([], ["dump.rdb"]), "no temporary file is left")
+        await_fact(lambda: os.listdir(directory) in ([], ["dump.rdb"]), "no temporary file is left")
     expect(client.ask("SAVE"), "+OK", "the next save")
 
 

@@ -1,7 +1,9 @@
 /* A single replica whose journal stores nothing (raft-log no). */
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "src/replica/node_internal.h"
+#include "storages/core/command/restrictions.h"
 #include "storages/core/keyspace/storages.h"
 #include "tests/unit/fixtures/replica_box.h"
 
@@ -68,6 +70,17 @@ Test(memory_only, begins_empty_after_a_restart) {
     replica_box_boot(&box, 1);
     cr_assert(replica_box_settle(&box));
     expect_reply("EXISTS a\r\n", ":0\r\n");
+}
+
+Test(memory_only, refuses_writes_after_a_failed_save) {
+    struct replica *replica = boot(configure);
+    cr_assert(replica_box_settle(&box));
+    char refusal[200];
+    snprintf(refusal, sizeof(refusal), "-%s\r\n", restriction_write_refusal(RESTRICT_UNSAVED));
+    replica_restrict(replica, RESTRICT_UNSAVED, true);
+    expect_reply("SET a 1\r\n", refusal);
+    expect_reply("EVAL \"return redis.pcall('SET', 'a', 1)\" 0\r\n", refusal);
+    expect_reply("EVAL \"return redis.call('EXISTS', 'a')\" 0\r\n", ":0\r\n");
 }
 
 Test(memory_only, takes_over_an_imported_state) {

@@ -40,6 +40,7 @@ struct hamok {
     int channel; /* the other end is the node's standard input and standard error */
     enum phase phase;
     siginfo_t exit; /* si_pid is 0 unless this library has reaped the node */
+    bool has_reported_success;
     char directory[SOCKET_PATH_SIZE], socket[SOCKET_PATH_SIZE];
     char status[TEXT_SIZE], errors[TEXT_SIZE];
 };
@@ -175,6 +176,8 @@ static bool read_messages(struct hamok *node) {
         } else if (starts_with(message, "STATUS=")) {
             if (node->phase == PHASE_SPAWNED) node->phase = PHASE_LISTENING;
             snprintf(node->status, TEXT_SIZE, "%s", message + strlen("STATUS="));
+        } else if (starts_with(message, "EXIT_STATUS=")) {
+            node->has_reported_success = strcmp(message, "EXIT_STATUS=0") == 0;
         } else if (!starts_with(message, "STOPPING=")) {
             size_t used = strlen(node->errors);
             snprintf(node->errors + used, TEXT_SIZE - used, "%s", message);
@@ -309,13 +312,15 @@ const char *hamok_socket(const struct hamok *node) {
     return node->socket;
 }
 
-/* Unlike close(), shutdown() ends the node's input even if forked workers have the descriptor. */
+/* Unlike close(), shutdown() ends the node's input even if forked workers have the descriptor.
+ * A node that is stopped early in its start-up exits without a report. */
 static bool shut_down(struct hamok *node) {
     await_phase(node, PHASE_EXITED, 0);
-    bool was_running = node->phase != PHASE_EXITED;
+    bool was_starting = node->phase < PHASE_READY;
     (void)shutdown(node->channel, SHUT_WR);
     await_phase(node, PHASE_EXITED, -1);
-    if (node->exit.si_pid == 0) return was_running && node->errors[0] == '\0';
+    if (node->exit.si_pid == 0)
+        return node->has_reported_success || (was_starting && node->errors[0] == '\0');
     return node->exit.si_code == CLD_EXITED && node->exit.si_status == 0;
 }
 

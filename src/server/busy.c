@@ -13,6 +13,7 @@
 #include "src/server/client/listener.h"
 #include "src/server/commands/commands.h"
 #include "src/server/config/daemon.h"
+#include "src/server/config/stdin_watch.h"
 #include "src/server/control/stop.h"
 #include "src/server/monitor/halt_log.h"
 #include "src/server/peer/watchdog.h"
@@ -81,6 +82,7 @@ static _Noreturn void exit_inside(const struct poll *poll, bool gives_up) {
     listeners_close(server);
     daemon_remove_pid(&server->config);
     log_flush();
+    stdin_watch_report_success();
     _exit(0);
 }
 

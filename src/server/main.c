@@ -419,6 +419,7 @@ int main(int count, char **arguments) {
     }
     if (server->has_begun) daemon_remove_pid(&server->config);
     server_close(server);
+    if (status == 0) stdin_watch_report_success();
     if (!log_clear(&server->log)) _exit(status);
     memory_release(server);
     buffer_clear(&error);

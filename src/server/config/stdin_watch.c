@@ -106,3 +106,7 @@ bool stdin_watch_report(const char *message, bool is_optional) {
     if (!stdin_watch_has_library() || (is_optional && poll(&input, 1, 0) != 1)) return false;
     return send(STDIN_FILENO, message, strlen(message), MSG_DONTWAIT | MSG_NOSIGNAL) >= 0;
 }
+
+void stdin_watch_report_success(void) {
+    (void)stdin_watch_report("EXIT_STATUS=0", false);
+}

@@ -21,3 +21,5 @@ bool stdin_watch_has_library(void);
 /* Sends libhamok a message in the format of sd_notify(), without waiting. An optional one is
  * dropped while many are unread, which leaves space for the others. Returns whether it was sent. */
 bool stdin_watch_report(const char *message, bool is_optional);
+/* Precedes an exit with status 0, which the application may keep from libhamok by reaping it. */
+void stdin_watch_report_success(void);

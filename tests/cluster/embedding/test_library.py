@@ -334,3 +334,38 @@ def test_node_is_killed(site, setup, message):
         while (result := wait_ready(node, 0)) == 0:
             os.sched_yield()
         say(errno.errorcode[result], error.value.decode(), stop(node))"""), f"ESRCH {message} -1", "the report")
+
+
+SAVING = '"--raft-log", "no", "--save", "3600 1"'
+ENDINGS = {
+    "SHUTDOWN": ("""
+        node = serving()
+        library.redisCommand(ctypes.c_void_p(library.hamok_connect(node)), b"SHUTDOWN")
+        while wait_ready(node, 0) == 0:
+            os.sched_yield()""", 0),
+    "bootstrap": ("node = start(*MEMBER)", 0),
+    "dump": (f"node = serving({SAVING}); ask(node, 'SET key value')", 0),
+    "failed dump": (f"node = serving({SAVING}); ask(node, 'SET key value'); os.mkdir('dump.rdb')", -1),
+    "script": ("node = serving(*BUSY); run_endless_script(node)", 0),
+    "script that prevents the dump": (f"node = serving(*BUSY, {SAVING}); run_endless_script(node)", -1),
+}
+
+
+@pytest.mark.parametrize("handler", ["SIG_DFL", "SIG_IGN"])
+@pytest.mark.parametrize("ending", ENDINGS)
+def test_result_of_stop(site, ending, handler):
+    """An application that ignores SIGCHLD does not get the node's exit status."""
+    code, result = ENDINGS[ending]
+    expect(site.run(textwrap.dedent(f"""
+        import socket
+        signal.signal(signal.SIGCHLD, signal.{handler})
+        MEMBER = {nodes.Cluster(build.SERVER, 2).nodes[0].command[1:]}
+        BUSY = "--shutdown-timeout", "0", "--busy-reply-threshold", "1", "--logfile", "log"
+        client = socket.socket(socket.AF_UNIX)
+
+        def run_endless_script(node):
+            client.connect(socket_of(node))
+            client.sendall(b"EVAL_RO 'while true do end' 0\\r\\n")
+            while "has exceeded busy-reply" not in open("log").read():
+                os.sched_yield()
+        """) + textwrap.dedent(code) + "\nsay(stop(node))"), str(result), "hamok_stop()")

@@ -29,6 +29,7 @@ static bool input_is_pipe_or_socket(void) {
            (S_ISFIFO(status.st_mode) || S_ISSOCK(status.st_mode));
 }
 
+/* A directive without a value takes the --unixsocket that libhamok has appended. */
 bool stdin_watch_check(const struct config *config, bool will_run, struct buffer *error) {
     if (!CONFIG_IS_ON(config, EXIT_WITH_STDIN)) return true;
     if (CONFIG_IS_ON(config, DAEMONIZE))
@@ -37,6 +38,8 @@ bool stdin_watch_check(const struct config *config, bool will_run, struct buffer
     else if (will_run && !input_is_pipe_or_socket())
         buffer_append_format(error, "exit-with-stdin needs a pipe or a socket as standard input: "
                                     "start the server with one, and keep its other end open");
+    else if (getenv("HAMOK_LIBRARY") != NULL && !config->values[CONFIG_UNIXSOCKET_ROW].is_argument)
+        buffer_append_format(error, "the last argument of hamok_start() needs a value");
     else
         return true;
     return false;

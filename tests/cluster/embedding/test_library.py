@@ -277,6 +277,7 @@ def test_forked_workers(site):
     (["-"], {}, "a configuration from standard input"),
     (["--dir", "/dev/null/x"], {}, "can't use the data directory"),
     (["--cluster", "127.0.0.1:1,127.0.0.1:2"], {}, "set --port"),
+    (["--sentinel-master-name"], {}, "the last argument of hamok_start() needs a value"),
     (["--unixsocket", "mine"], {}, "libhamok sets --unixsocket itself"),
     (["--exit-with-stdin", "no"], {}, "libhamok sets --exit-with-stdin itself"),
     ([], {"HAMOK_SERVER": "missing"}, "can't run 'missing': No such file or directory: install hamok-server"),

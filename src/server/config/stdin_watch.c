@@ -2,6 +2,7 @@
 #include "src/server/config/stdin_watch.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -14,7 +15,7 @@
 
 #include "src/server/os/thread.h"
 
-enum { STUCK_SECONDS = 30 };
+enum { STUCK_SECONDS = 30, POLL_MS = 10 };
 
 /* The thread outlives the configuration. */
 static struct {
@@ -67,11 +68,33 @@ static void remove_library_directory(void) {
     }
 }
 
+/* A read lock on the data directory, until the process ends. Unlike flock(), it cannot conflict
+ * with a lock that the application takes there. */
+static void announce_exit(void) {
+    int directory = open(".", O_RDONLY | O_CLOEXEC);
+    if (directory >= 0) (void)fcntl(directory, F_OFD_SETLK, &(struct flock){.l_type = F_RDLCK});
+}
+
+/* An application that is restarted at once overtakes the shutdown of its previous node. The new
+ * node would find the directory in use, or with raft-log no, load an outdated dump. */
+static void await_previous_node(const struct config *config) {
+    if (config_is_memory_only(config) && CONFIG_STRING(config, SAVE)[0] == '\0') return;
+    int directory = open(".", O_RDONLY | O_CLOEXEC);
+    if (directory < 0) return;
+    for (int waited_ms = 0; waited_ms < STUCK_SECONDS * 1000; waited_ms += POLL_MS) {
+        struct flock lock = {.l_type = F_WRLCK};
+        if (fcntl(directory, F_OFD_GETLK, &lock) != 0 || lock.l_type == F_UNLCK) break;
+        (void)poll(NULL, 0, POLL_MS);
+    }
+    close(directory);
+}
+
 /* The exit is like a crash, which loses no acknowledged write. It is not logged, because the server
  * log may be what blocks the event loop. */
 static void *run(void *argument) {
     (void)argument;
     await_end_of_input();
+    announce_exit();
     if (stdin_watch_has_library()) remove_library_directory();
     watch.has_ended = true;
     (void)kill(getpid(), SIGTERM);
@@ -86,9 +109,12 @@ bool stdin_watch_start(const struct config *config, struct buffer *error) {
         snprintf(watch.library_socket, sizeof(watch.library_socket), "%s",
                  CONFIG_STRING(config, UNIXSOCKET));
     pthread_t thread;
-    if (thread_start_small(&thread, "hamok-stdin", run, NULL)) return true;
-    buffer_append_format(error, "can't start the thread for exit-with-stdin");
-    return false;
+    if (!thread_start_small(&thread, "hamok-stdin", run, NULL)) {
+        buffer_append_format(error, "can't start the thread for exit-with-stdin");
+        return false;
+    }
+    await_previous_node(config);
+    return true;
 }
 
 bool stdin_watch_has_ended(void) {

@@ -10,7 +10,8 @@
 /* Refuses a configuration under which the directive cannot work. A check of the configuration has
  * another standard input than the node will have, so `will_run` is false for it. */
 bool stdin_watch_check(const struct config *config, bool will_run, struct buffer *error) MUST_USE;
-/* Does nothing without the directive. SIGTERM must have a handler. */
+/* Does nothing without the directive. SIGTERM must have a handler. Waits up to 30 seconds for a
+ * node in the working directory whose input has ended. */
 bool stdin_watch_start(const struct config *config, struct buffer *error) MUST_USE;
 
 bool stdin_watch_has_ended(void);

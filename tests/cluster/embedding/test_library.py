@@ -188,6 +188,22 @@ def test_killed_during_an_endless_script(site):
     site.expect_no_leftovers()
 
 
+@pytest.mark.parametrize("mode", [[], ["--raft-log", "no", "--save", "3600 1"]], ids=["durable", "save points"])
+def test_restarted_while_the_node_shuts_down(site, mode):
+    """A supervisor restarts the application at once. A sleeping command delays the old node's shutdown."""
+    host = site.host(f"""
+        say(socket_of(serving(*{mode}, "--enable-debug-command", "yes")))
+        await_kill()""")
+    path = pathlib.Path(read_line(host))
+    with Connection(str(path)) as client:
+        expect(client.ask("SET key value"), "+OK", "a write")
+        client.send("DEBUG", "SLEEP", 1)
+        kill(host)
+        wait_until(lambda: not path.parent.exists(), "the node notices the end of its input")
+        said = site.run(f"node = serving(*{mode}); say(ask(node, 'SET key new GET'), stop(node))")
+    expect(said, "value 0", "the new node has the data")
+
+
 # --- unusual applications ----------------------------------------------------------------------------
 
 HOSTS = {

@@ -416,3 +416,54 @@ Test(append_file, a_cached_write_to_a_full_disk_does_not_wait_and_can_be_repeate
     append_file_destroy(file);
     unlink(name_of_file());
 }
+
+/* The padding of a block is not cleared for each write, so no earlier byte may remain in it. */
+static void expect_last_block(const char *log, size_t end, uint64_t sequence, int step) {
+    char block[BLOCK];
+    size_t last = sequence == 0 ? end - 1 : sector_stamps_place(end - 1);
+    size_t start = last / BLOCK * BLOCK;
+    int fd = open(name_of_file(), O_RDONLY);
+    cr_assert_eq(pread(fd, block, BLOCK, (off_t)start), BLOCK);
+    close(fd);
+    for (size_t at = end > BLOCK + CELL_SIZE ? end - BLOCK : CELL_SIZE; at < end + BLOCK; at++) {
+        size_t place = sequence == 0 ? at : sector_stamps_place(at);
+        if (place / BLOCK == last / BLOCK && block[place - start] != (at < end ? log[at] : 0))
+            cr_assert_fail("step %d: byte %zu of a log that ends at %zu", step, at, end);
+    }
+}
+
+static void pad_random_writes(uint64_t sequence) {
+    enum { STEPS = 3000, WRITE_MAX = BLOCK + 500 };
+    static char log[SIZE];
+    struct append_file *file = append_file_create(await_room, NULL);
+    struct random random;
+    random_init(&random, 11);
+    make_file(SIZE);
+    cr_assert(append_file_open(file, AT_FDCWD, name_of_file(), sequence));
+    size_t end = CELL_SIZE;
+    for (int step = 0; step < STEPS; step++) {
+        uint64_t action = random_next(&random) % 16;
+        if (action == 0) cr_assert(append_file_open(file, AT_FDCWD, name_of_file(), sequence));
+        if (action == 1) end -= random_next(&random) % (end - CELL_SIZE + 1) % WRITE_MAX;
+        append_file_use_cache(file, true);
+        size_t size = 1 + random_next(&random) % (step % 8 == 0 ? WRITE_MAX : 300);
+        memset(log + end, 1 + step % 100, size);
+        struct bytes span = bytes_of(log + end, size);
+        machine.full_writes = action == 2 || action == 3;
+        if (action % 2 == 0 && append_file_can_cache(file, end, size)) {
+            if (!append_file_cache(file, end, &span, 1)) continue; /* Other bytes replace these. */
+        } else {
+            cr_assert(append_file_put(file, end, span));
+            cr_assert(append_file_finish(file, false));
+        }
+        end += size;
+        expect_last_block(log, end, sequence, step);
+    }
+    append_file_destroy(file);
+    unlink(name_of_file());
+}
+
+Test(append_file, pads_with_zeros_after_failures_rewinds_and_reopening) {
+    pad_random_writes(0);
+    pad_random_writes(SEQUENCE);
+}

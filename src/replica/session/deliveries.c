@@ -20,7 +20,9 @@ void session_deliver(struct replica *replica, struct session *session,
                      const struct letter *letter) {
     bool is_slow = session->output.size > 0;
     if (is_slow && INJECTED(replica->config.planted, REPLICA_PLANTED_DROP_NEWS)) return;
-    struct reply reply = session_begin_reply(replica, session, session->protocol, false);
+    /* A client that has lost its permissions stays subscribed until its connection is closed. */
+    bool is_silent = session->login.is_killed;
+    struct reply reply = session_begin_reply(replica, session, session->protocol, is_silent);
     letter_reply(&reply, letter);
     session_end_reply(replica, session, &reply);
     session_mark_dirty(replica, session);

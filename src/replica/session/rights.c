@@ -250,7 +250,10 @@ void replica_note_users(struct replica *replica) {
         bind(replica, session);
         if (user != NULL && keeps_topics(session, user)) continue;
         session->authenticated = session->authenticated && user != NULL;
-        session_end(session, SESSION_ENDS_AFTER_OUTPUT);
+        session->login.is_killed = true;
+        /* A blocking command that is still allowed could keep the connection open for ever. */
+        bool is_blocked = user != NULL && session_waits_for_keys(session);
+        session_end(session, is_blocked ? SESSION_ENDS_NOW : SESSION_ENDS_AFTER_OUTPUT);
         session_mark_dirty(replica, session);
     }
 }

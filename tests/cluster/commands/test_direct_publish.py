@@ -47,6 +47,21 @@ def test_channel_rules_and_a_pause_apply(cluster):
         expect(subscriber.read()[-1], "allowed", "the first message")
 
 
+@pytest.mark.parametrize("is_blocked", [False, True])
+@pytest.mark.parametrize("revocation", ["SETUSER app resetchannels", "DELUSER app"])
+def test_revoked_subscriber_gets_no_later_message(cluster, revocation, is_blocked):
+    (node,) = cluster
+    with Connection(node) as admin, Connection(node) as subscriber:
+        expect(admin.ask("ACL SETUSER app on nopass ~* &news +@all"), "+OK", "ACL SETUSER")
+        subscriber.socket.sendall(b"HELLO 3 AUTH app x\r\nSUBSCRIBE news\r\n" + b"BLPOP jobs 0\r\n" * is_blocked)
+        await_fact(lambda: admin.ask("PUBSUB NUMSUB news") == ["news", 1], "the subscription")
+        await_fact(lambda: admin.info("blocked_clients") == str(int(is_blocked)), "the blocking command")
+        await_direct(admin)
+        admin.socket.sendall(f"ACL {revocation}\r\nPUBLISH news late\r\n".encode())
+        output = b"".join(iter(lambda: subscriber.socket.recv(4096), b""))
+        check(b"late" not in output, f"no message follows the revocation: {output}")
+
+
 def test_redis_replica_gets_messages(cluster):
     (node,) = cluster
     with Connection(node) as publisher:

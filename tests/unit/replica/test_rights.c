@@ -234,6 +234,28 @@ Test(rights, refuse_a_subscription_where_it_is_applied) {
     exchange(operating, "PUBLISH news x\r\n", ":0\r\n");
 }
 
+Test(rights, a_subscriber_gets_no_message_after_it_has_lost_the_channel) {
+    exchange(working, "SUBSCRIBE news\r\n", "*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n");
+    exchange(operating,
+             "MULTI\r\nPUBLISH news a\r\nRAFT USER worker resetchannels resetchannels\r\n"
+             "PUBLISH news b\r\nEXEC\r\n",
+             "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n:1\r\n+OK\r\n:1\r\n");
+    replica_box_run(&box, 1000 * 1000);
+    cr_expect(bytes_equal(buffer_bytes(&working->replies),
+                          BYTES("*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$1\r\na\r\n")));
+}
+
+Test(rights, a_blocked_subscriber_ends_at_once_when_it_loses_the_channel) {
+    working->session->protocol = 3;
+    exchange(operating, "RAFT USER worker resetchannels ~a2\r\n", "+OK\r\n");
+    replica_box_run(&box, 1000 * 1000);
+    exchange(working, "SUBSCRIBE news\r\nBLPOP a2 0\r\n",
+             ">3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n");
+    exchange(operating, "RAFT USER worker resetchannels resetchannels\r\n", "+OK\r\n");
+    replica_box_run(&box, 1000 * 1000);
+    cr_expect_eq(working->session->ending, SESSION_ENDS_NOW);
+}
+
 static void log_in_as(struct box_client *client, const char *name) {
     struct replica *replica = box.replicas[client->node];
     const struct account *account =

@@ -204,11 +204,13 @@ static bool is_automatic(const struct config *config, enum config_id id) {
 }
 
 /* These lines are neither changed nor added. raft-fsync no overrides the value of appendfsync.
- * A run with --raft-log no must not change the durability of later starts from the file. */
+ * A run with --raft-log no must not change the durability of later starts from the file, and
+ * one inside an application must not leave its temporary socket there. */
 static bool is_left_alone(const struct config *config, enum config_id id) {
     if (id == CONFIG_APPENDFSYNC_ROW) return config_why_unsynced(config) != NULL;
     if (id == CONFIG_APPENDONLY_ROW) return config_is_memory_only(config);
-    if (id == CONFIG_RAFT_LOG_ROW) return true;
+    if (id == CONFIG_RAFT_LOG_ROW || id == CONFIG_EXIT_WITH_STDIN_ROW) return true;
+    if (id == CONFIG_UNIXSOCKET_ROW) return CONFIG_IS_ON(config, EXIT_WITH_STDIN);
     return (config_rows[id].flags & CONFIG_FILE_ONLY) != 0 && id != CONFIG_USER_ROW;
 }
 

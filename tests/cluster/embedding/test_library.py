@@ -316,6 +316,17 @@ def test_directory_in_use(site):
     check(said.startswith("None 0 hamok-server: ") and str(site.directory) in said, said)
 
 
+def test_rewrite_leaves_out_what_the_library_sets(site):
+    path = site.directory / "hamok.conf"
+    path.write_text("")
+    said = site.run(f"""
+        node = serving("{path}", "--timeout", "70")
+        say(ask(node, "CONFIG REWRITE"), stop(node))""")
+    expect(said, "OK 0", "the rewrite")
+    text = path.read_text()
+    check("timeout 70" in text and "unixsocket" not in text and "exit-with-stdin" not in text, text)
+
+
 def test_failure_after_the_start(site):
     """A single node finds its corrupt files only after it has begun to listen."""
     expect(site.run("node = serving(); say(ask(node, 'SET key value'), stop(node))"), "OK 0", "the first run")

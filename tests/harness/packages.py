@@ -44,6 +44,7 @@ def install_locked(directory, source, with_dev):
                                "--include=dev" if with_dev else "--omit=dev"],
                               cwd=directory, capture_output=True, text=True, timeout=120)
     except subprocess.TimeoutExpired:
+        shutil.rmtree(os.path.join(directory, "node_modules"), ignore_errors=True)  # It would count as installed.
         skip("npm did not answer in time")
     if done.returncode != 0:
         skip(f"npm: {done.stderr.strip().splitlines()[-1:]}")

@@ -1,6 +1,7 @@
 """Who could not log in, and what was refused: ACL LOG as Debian's redis-server has it, what INFO
 counts, and what the server's log tells."""
 import contextlib
+import pathlib
 import re
 import signal
 import time
@@ -181,6 +182,8 @@ def test_lagging_node(cluster):
         expect(replies, ["-NOAUTH Authentication required."] * len(replies), change)
         expect(operator.ask("ACL SETUSER default on nopass"), "+OK", "it stays authenticated")
         await_fact(lambda: cluster[-1].ask("DBSIZE") == b":0\r\n", "the node is open again")
+        await_fact(lambda: " on nopass" in pathlib.Path(cluster[-1].directory, "access").read_text(),
+                   "it has stored that for its next start")
 
 
 def ask_while_loading(node, lines):

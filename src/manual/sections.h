@@ -445,11 +445,9 @@
     DIRECTIVE(SET_MAX_INTSET_ENTRIES,                                                              \
         "The maximum number of members of a set in the intset encoding.")                          \
     DIRECTIVE(SET_MAX_LISTPACK_ENTRIES,                                                            \
-        "The maximum number of members of a set in the compact encoding. Above 512, it affects "   \
-        "only OBJECT ENCODING.")                                                                   \
+        "With redis-compatibility 8, OBJECT ENCODING reports sets up to this size as listpack.")   \
     DIRECTIVE(SET_MAX_LISTPACK_VALUE,                                                              \
-        "The maximum length of a member of a set in the compact encoding, in bytes. Above 255, "   \
-        "it affects only OBJECT ENCODING.")                                                        \
+        "The longest member of a set that OBJECT ENCODING reports as listpack, in bytes.")         \
     DIRECTIVE(ZSET_MAX_LISTPACK_ENTRIES,                                                           \
         "The maximum number of members of a sorted set in the compact encoding.")                  \
     DIRECTIVE(ZSET_MAX_LISTPACK_VALUE,                                                             \

@@ -14,6 +14,7 @@
 #include "storages/core/keyspace/changes.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/expiry.h"
+#include "storages/core/keyspace/forecast.h"
 #include "storages/core/keyspace/prefetch.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/waiters.h"
@@ -823,7 +824,7 @@ static const struct command commands[] = {
      .complexity = "O(1)",
      .summary = "Add a decimal number to a counter, which starts at 0",
      .arguments = "k:key#0 d:increment"},
-    {.id = 17,
+    {.id = COMMAND_ID_APPEND,
      .name = "append",
      .run = run_append,
      .arity = 3,

@@ -19,7 +19,6 @@
 
 struct packed_set {
     uint16_t span, hole_count, note_count;
-    uint8_t longest;   /* of all members that it has had */
     uint8_t hash_seed; /* so that a client cannot choose members with equal tags */
     uint16_t ends[];
 };
@@ -130,12 +129,6 @@ uint32_t packed_set_bytes(const struct packed_set *set) {
     return (uint32_t)bytes;
 }
 
-bool packed_set_has_longer(const struct packed_set *set, size_t size) {
-    for (uint32_t i = 0; set->longest > size && i < set->span; i++)
-        if (!is_hole(set, i) && member_at(set, i).size > size) return true;
-    return false;
-}
-
 bool packed_set_at(const struct packed_set *set, uint32_t position, struct bytes *member) {
     CHECK(position < set->span);
     *member = member_at(set, position);
@@ -182,7 +175,6 @@ void packed_set_add(struct packed_set **owner, struct bytes member) {
     memmove(tags_of(set) + END_SIZE, tags_of(set), set->span);
     set->ends[set->span++] = (uint16_t)(size + member.size);
     tags_of(set)[set->span - 1] = tag;
-    if (member.size > set->longest) set->longest = (uint8_t)member.size;
 }
 
 /* Replaces the position with the last member. It loses the notes, and keeps the allocation. */

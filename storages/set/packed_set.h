@@ -12,7 +12,7 @@
 
 struct packed_set; /* Opaque: its layout is in packed_set.c. */
 
-/* These bound the time of every operation, whatever set-max-listpack-* are. Holes count too. */
+/* These bound the time of every operation. Holes count too. */
 enum { PACKED_SET_SPAN_MAX = 512, PACKED_SET_MEMBER_MAX = 255, PACKED_SET_BYTES_MAX = 16383 };
 enum { PACKED_SET_INDEX_SIZE = 3 }; /* bytes for each member, besides its own */
 enum { PACKED_SET_NONE = UINT32_MAX };
@@ -26,7 +26,6 @@ struct packed_set *packed_set_defragment(struct packed_set *set,
 uint32_t packed_set_size(const struct packed_set *set);
 uint32_t packed_set_span(const struct packed_set *set);  /* members and holes */
 uint32_t packed_set_bytes(const struct packed_set *set); /* of the members, without holes */
-bool packed_set_has_longer(const struct packed_set *set, size_t size); /* a member, not a hole */
 size_t packed_set_memory(const struct packed_set *set);
 
 /* False at a hole. Then *member is the one that has left it. */

@@ -16,6 +16,9 @@
 
 enum { MEMBER_LOGICAL_BYTES = 12 };
 
+/* The defaults of set-max-listpack-*. A change of those settings must not change a surplus. */
+enum { PACKED_MEMBERS_MAX = 128, PACKED_SIZE_MAX = 64 };
+
 enum set_form { SET_INTEGERS, SET_PACKED, SET_TABLE, SET_FORM_MASK };
 
 struct set {
@@ -95,8 +98,8 @@ static void destroy_contents(struct set set) {
 struct set_limits set_limits_of(struct storages *storages) {
     const struct storages_settings *settings = storages_settings(storages);
     return (struct set_limits){.integers_max = settings->set_max_intset_entries,
-                               .packed_members_max = settings->set_max_listpack_entries,
-                               .packed_size_max = settings->set_max_listpack_value,
+                               .packed_members_max = PACKED_MEMBERS_MAX,
+                               .packed_size_max = PACKED_SIZE_MAX,
                                .hash_seed = storages_hash_seed(storages)};
 }
 
@@ -194,19 +197,14 @@ static void unpack_to_table(struct set *set, uint64_t hash_seed) {
 }
 
 /* For a set of strings. The result does not depend on its form. */
-static bool is_packable(const struct set *set, const struct set_limits *limits) {
+static bool is_packable(const struct set *set) {
+    if (set_span(set) > PACKED_SET_SPAN_MAX || set_size(set) > PACKED_MEMBERS_MAX) return false;
     const struct table *table = as_table(set);
-    uint32_t span = set_span(set), size = set_size(set);
-    if (span > PACKED_SET_SPAN_MAX || size > limits->packed_members_max) return false;
-    size_t longest = limits->packed_size_max < PACKED_SET_MEMBER_MAX
-                         ? (size_t)limits->packed_size_max
-                         : PACKED_SET_MEMBER_MAX;
-    if (table == NULL) return !packed_set_has_longer(as_packed(set), longest);
-    for (uint32_t i = 0; i < span; i++) {
+    for (uint32_t i = 0; table != NULL && i < table_span(table); i++) {
         const struct set_entry *entry = table_at(table, i);
-        if (entry != NULL && entry->size > longest) return false;
+        if (entry != NULL && entry->size > PACKED_SIZE_MAX) return false;
     }
-    return table_entries_logical_size(table) <= size * MEMBER_LOGICAL_BYTES + PACKED_SET_BYTES_MAX;
+    return true;
 }
 
 static bool add_string(struct set *set, struct bytes member, const struct set_limits *limits) {
@@ -215,8 +213,7 @@ static bool add_string(struct set *set, struct bytes member, const struct set_li
         if (packed_set_find(packed, member) != PACKED_SET_NONE) return false;
         bool fits = packed_set_size(packed) < limits->packed_members_max &&
                     (int64_t)member.size <= limits->packed_size_max;
-        /* A set above lowered limits has no surplus, so its conversion would not be charged. */
-        if ((fits || !is_packable(set, limits)) && packed_set_has_room(packed, member)) {
+        if (fits && packed_set_has_room(packed, member)) {
             packed_set_add(&packed, member);
             *set = in_form(SET_PACKED, packed);
             return true;
@@ -376,10 +373,8 @@ static uint64_t class_logical_size(const void *value) {
     return logical_overhead(size) + packed_set_bytes(as_packed(set));
 }
 
-static uint64_t class_surplus(const void *value, const struct storages_settings *settings) {
-    struct set_limits limits = {.packed_members_max = settings->set_max_listpack_entries,
-                                .packed_size_max = settings->set_max_listpack_value};
-    if (set_is_integers(value) || !is_packable(value, &limits)) return 0;
+static uint64_t class_surplus(const void *value) {
+    if (set_is_integers(value) || !is_packable(value)) return 0;
     uint64_t size = set_size(value);
     return logical_overhead(size) - size * PACKED_SET_INDEX_SIZE;
 }

@@ -36,6 +36,7 @@ static inline void add_record(struct batch_unit *unit, struct demands *demands,
     if (demand > demands->of_maxmemory) demands->of_maxmemory = demand;
     unit->stored_bytes += stored_bytes(record, demand);
     unit->needs_forecast |= forecast_is_needed_for(command);
+    unit->appends |= command->id == COMMAND_ID_APPEND;
     unit->subscribes |= (command->flags & COMMAND_SUBSCRIBES) != 0;
 
     struct intake_demand *gate = &demands->of_gate;
@@ -105,6 +106,8 @@ static enum forecast forecast_unit(struct replica *replica, const struct batch_u
     if (UNLIKELY(unit->first->id == RECORD_EXEC)) {
         bool is_small =
             forecast_has_room_for(replica->storages, unit->first->count, unit->stored_bytes);
+        if (unit->appends && storages_level(replica->storages) >= LEVEL_OF_SPARE_ROOM)
+            is_small = false;
         return is_small && !unit->needs_forecast ? FORECAST_FITS : forecast_group(replica, unit);
     }
     if (LIKELY(unit->stored_bytes <= MEMBER_MINIMUM_BYTES)) return FORECAST_FITS;

@@ -14,7 +14,7 @@ struct batch_unit {
     uint64_t entry_seed;
     uint32_t ordinal;
     /* Out, by deferral_admit(): */
-    bool needs_forecast, subscribes;
+    bool needs_forecast, subscribes, appends;
     /* Of a transaction with a read before a write: its records before the last write. Otherwise 0.
      */
     uint32_t owed_records;

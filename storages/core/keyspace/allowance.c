@@ -79,17 +79,24 @@ struct sizes {
     uint64_t logical, surplus;
 };
 
-static void add_item(struct sizes *sizes, const struct storages *storages,
+/* One more byte can move a string to a block that is a quarter larger. In a transaction, only the
+ * forecast counts that, so that no command is refused halfway. */
+static void add_item(struct sizes *sizes, const struct command_call *call,
                      const struct item *item) {
+    const struct storages *storages = call->storages;
     sizes->logical += keyspace_logical_size(storages, item);
-    if (item_type_of(item) != ITEM_RECORD) sizes->surplus += keyspace_surplus(storages, item);
+    if (item_type_of(item) != ITEM_RECORD)
+        sizes->surplus += keyspace_surplus(storages, item);
+    else if ((item->flags & (ITEM_RAW | ITEM_INTEGER)) == ITEM_RAW &&
+             (call->in_script || !call->in_group) && storages->level >= LEVEL_OF_SPARE_ROOM)
+        sizes->logical += item_text_rounding(item, item_text(item).size);
 }
 
 static struct sizes size_of_one_key(const struct command_call *call) {
     const struct table *table = call->storages->databases[call->db].table;
     uint32_t position = table_find_hashed(table, call->args[1], call->key_hash);
     struct sizes sizes = {.logical = table_logical_size(table)};
-    if (position != TABLE_NONE) add_item(&sizes, call->storages, table_at(table, position));
+    if (position != TABLE_NONE) add_item(&sizes, call, table_at(table, position));
     return sizes;
 }
 
@@ -115,8 +122,7 @@ static void add_database(struct sizes *sizes, const struct command_call *call, u
     uint64_t previous = 0;
     for (size_t i = 0; i < count; i++) {
         uint64_t address = load_u64(items.data + i * sizeof(uint64_t));
-        if (address != previous)
-            add_item(sizes, call->storages, (const struct item *)(uintptr_t)address);
+        if (address != previous) add_item(sizes, call, (const struct item *)(uintptr_t)address);
         previous = address;
     }
     buffer_clear(&items);

@@ -211,7 +211,7 @@ uint64_t keyspace_logical_size(const struct storages *storages, const struct ite
 uint64_t keyspace_surplus(const struct storages *storages, const struct item *item) {
     if (item_type_of(item) == ITEM_RECORD || storages->level < LEVEL_OF_PACKED_SETS) return 0;
     const struct item_class *class = storages_class(storages, item_type_of(item));
-    return class->surplus == NULL ? 0 : class->surplus(item_value(item), &storages->settings);
+    return class->surplus == NULL ? 0 : class->surplus(item_value(item));
 }
 
 /* --- destroying ----------------------------------------------------------------------------- */

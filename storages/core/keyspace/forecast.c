@@ -313,6 +313,19 @@ static uint64_t stored_bytes(const struct forecast_command *queued) {
     return forecast_of_arguments(bytes, queued->count - 1);
 }
 
+/* The spare room that an existing string gets if the write moves it to a larger block. */
+static uint64_t spare_room(const struct storages *storages, const struct forecast_command *queued) {
+    bool pads = queued->command->growth == GROWTH_PADS;
+    if (!pads && queued->command->id != COMMAND_ID_APPEND) return 0;
+    const struct item *item = keyspace_physical(storages, queued->db, queued->args[1]);
+    if (item == NULL || item_type_of(item) != ITEM_RECORD || item->flags & ITEM_INTEGER ||
+        storages->level < LEVEL_OF_SPARE_ROOM)
+        return 0;
+    size_t old_size = item_text(item).size;
+    size_t size = (pads ? padded_length(queued) : old_size) + queued->args[queued->count - 1].size;
+    return size > old_size + item_text_rounding(item, old_size) ? size / 4 : 0;
+}
+
 /* Whether the write can be tried on a copy of its one key, which is absent or small. */
 static bool is_tried_alone(const struct storages *storages, const struct forecast_command *queued) {
     const struct command *command = queued->command;
@@ -322,7 +335,7 @@ static bool is_tried_alone(const struct storages *storages, const struct forecas
 }
 
 /* For the other writes. A collection that is moved or copied may be converted under its new name.
- * `counted` has the items whose surplus is included already. */
+ * `counted` has the items whose surplus or spare room is included already. */
 static uint64_t estimate(const struct storages *storages, const struct forecast_command *queued,
                          struct buffer *positions, struct table *counted) {
     const struct command *command = queued->command;
@@ -338,7 +351,10 @@ static uint64_t estimate(const struct storages *storages, const struct forecast_
         table_add(counted, (void *)(uintptr_t)item);
         bytes += surplus;
     }
-    return bytes;
+    uint64_t spare = spare_room(storages, queued);
+    if (spare == 0 || table_get(counted, queued->args[1]) != NULL) return bytes;
+    table_add(counted, keyspace_physical(storages, queued->db, queued->args[1]));
+    return bytes + spare;
 }
 
 static int compare_keys(const struct forecast_command *one, const struct forecast_command *other) {
@@ -390,7 +406,7 @@ static uint64_t forecast_additions(struct storages *storages,
                                    uint64_t room) {
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < count; i++)
-        bytes += stored_bytes(&commands[i]);
+        bytes += stored_bytes(&commands[i]) + spare_room(storages, &commands[i]);
     if (forecast_has_room_for(storages, count, bytes)) return bytes;
     const struct forecast_command **tried = memory_allocate(count * sizeof(*tried));
     uint32_t tried_count = 0;

@@ -15,7 +15,9 @@ struct forecast_command {
     uint64_t seed; /* of the call that will run it */
 };
 
-/* A transaction needs no forecast unless this is true of one of its commands. */
+enum { COMMAND_ID_APPEND = 17 }; /* It may move its string to a larger block. */
+
+/* A transaction needs no forecast of its results unless this is true of one of its commands. */
 static inline bool forecast_is_needed_for(const struct command *command) {
     return command->growth != GROWTH_BY_ARGUMENTS && command->growth != GROWTH_MOVES &&
            command->growth != GROWTH_DELIVERS;

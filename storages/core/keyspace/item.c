@@ -272,13 +272,18 @@ struct item *item_set_text(struct item *item, struct bytes value, enum item_text
     return item;
 }
 
-enum { SPARE_MAX = 1 << 20 };
+/* jemalloc has four size classes for each doubling. */
+static size_t size_class(size_t size) {
+    size_t step = (size_t)1 << (61 - __builtin_clzll(size | 4));
+    return (size + step - 1) & ~(step - 1);
+}
 
-/* How much to allocate for a text that grows: twice as much, at most 1 MiB more. One that only
- * begins may be as long as it ever gets. */
-static size_t growing_capacity(size_t old_size, size_t size) {
-    if (old_size == 0) return size;
-    return size < SPARE_MAX ? 2 * size : size + SPARE_MAX;
+size_t item_text_rounding(const struct item *item, size_t size) {
+    enum { SLAB_BLOCK_MAX = 400 }; /* Those have finer classes. */
+    if (size <= ITEM_INLINE_MAX)
+        size +=
+            sizeof(*item) + item_key_offset(item->flags & ITEM_DEADLINE) + item_key_span(item).size;
+    return size <= SLAB_BLOCK_MAX ? 0 : size_class(size) - size;
 }
 
 static struct item *make_text(struct item *item) {
@@ -305,8 +310,9 @@ static char *copy_before_zeros(struct bytes text, size_t capacity) {
 }
 
 static struct item *resize_external(struct item *item, size_t size, char **text) {
+    enum { CLEARED_MAX = 1 << 20 };
     struct bytes old = item_text(item);
-    size_t capacity = growing_capacity(old.size, size);
+    size_t capacity = old.size == 0 ? size : size_class(size); /* A new text may never grow. */
     if (!record_is_external(item)) {
         char *block = copy_before_zeros(old, capacity);
         item = item_reshape(item, item->flags | ITEM_WORD, 0);
@@ -317,7 +323,7 @@ static struct item *resize_external(struct item *item, size_t size, char **text)
     }
     *text = external_text(item);
     bool is_full = size > memory_usable_size(*text);
-    if (is_full && size - old.size > SPARE_MAX) {
+    if (is_full && size - old.size > CLEARED_MAX) {
         char *block = copy_before_zeros(old, capacity);
         memory_release(*text);
         *text = block;

@@ -149,6 +149,8 @@ struct item *item_set_integer(struct item *item, int64_t value) MUST_USE;
 /* Makes a record `size` bytes long, "raw", with amortised spare room, and returns where its bytes
  * stand; new ones at the end are zero. */
 struct item *item_resize_text(struct item *item, size_t size, char **text) MUST_USE;
+/* That spare room, if the record's text had this size. It is equal on all nodes and builds. */
+size_t item_text_rounding(const struct item *item, size_t size);
 
 /* Moves the item and a record's external bytes, but not an aggregate's value. */
 struct item *item_defragment(struct item *item, struct defragment_step *step) MUST_USE;

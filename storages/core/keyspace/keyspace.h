@@ -111,7 +111,7 @@ struct item_class {
     /* Bytes to add to `logical_size` that depend on a cluster setting. */
     uint64_t (*overhead_size)(const void *value, const struct storages_settings *settings);
     /* The part of `logical_size` that a node-local form may not take. It is equal on all nodes. */
-    uint64_t (*surplus)(const void *value, const struct storages_settings *settings);
+    uint64_t (*surplus)(const void *value);
     /* For forecast.h: how many times larger the value can get when a command stores the elements
      * of its table as another type. 0 means 1. */
     uint8_t copy_expansion;

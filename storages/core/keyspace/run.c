@@ -204,6 +204,10 @@ void storages_unit_end(struct storages *storages) {
 void storages_limit_holes(struct storages *storages) {
     enum { HOLE_BYTES = 24, HOLES_BYTES_MAX = 32 << 20 }; /* array slot, index slot and note */
     uint64_t size = storages->unit_holes * HOLE_BYTES + storages->unit_noted.size;
-    if (UNLIKELY(size > HOLES_BYTES_MAX) && storages->level >= LEVEL_OF_LIMITS)
+    const struct meter *meter = &storages->meter;
+    bool lacks_room = storages->level >= LEVEL_OF_SPARE_ROOM && meter->limit.node != 0 &&
+                      size > meter->limit.process_bytes / 256 &&
+                      (int64_t)size > meter->gate.logged.exhausted_room / 8;
+    if (UNLIKELY(size > HOLES_BYTES_MAX || lacks_room) && storages->level >= LEVEL_OF_LIMITS)
         fill_holes(storages);
 }

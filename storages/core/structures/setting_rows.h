@@ -132,7 +132,7 @@ enum eviction_policy {
     /* For RESTORE and the full sync of a source. */                                               \
     X(RDB_VERSION_CHECK, rdb_version_is_relaxed, "rdb-version-check",                              \
       0, 0, 1, LEVEL_OF_FOREIGN_FILES)                                                             \
-    /* The packed form of sets, and OBJECT ENCODING. */                                            \
+    /* Only OBJECT ENCODING reads these two. */                                                    \
     X(SET_MAX_LISTPACK_ENTRIES, set_max_listpack_entries, "set-max-listpack-entries",              \
       128, 0, INT64_MAX, LEVEL_OF_REDIS_8)                                                         \
     X(SET_MAX_LISTPACK_VALUE, set_max_listpack_value, "set-max-listpack-value",                    \

@@ -409,14 +409,72 @@ def test_packed_sets_that_become_tables(size, member):
     pytest.param(3, 45000, "'DEL', key", "'SADD', key, string.rep('x', 65), unpack(ARGV, 3)", id="rebuilt"),
     pytest.param(64, 12000, "'SREM', key, unpack(ARGV, 3)", "'SETRANGE', n, 12000, 'x'", id="holes")])
 def test_removals_from_packed_sets_free_little(width, count, removal, addition):
-    """A script must not spend their logical size, which is that of tables."""
+    """A script must not spend their logical size, which is that of tables, whatever the settings are by then."""
     with limited([200], "0") as (node,):
         client = Connection(node)
         members = [f"{n:0{width}}" for n in range(128)]
         copy_set(client, members, count)
+        expect(client.ask("CONFIG SET set-max-listpack-entries 0"), "+OK", "a lower limit")
         script = f"for n = 0, ARGV[1] - 1 do local key = 'set:' .. n redis.call({removal}) redis.call({addition}) end"
         reply = client.do("EVAL", script, 0, count, *members)
         check("OOM" in str(reply), f"the script is stopped: {reply}")
+
+
+def fill_by_script(client, body, step):
+    """Runs `body` for n = 0, 1 and so on until the node is full. Returns the number of runs."""
+    count = 0
+    while (reply := client.do("EVAL", f"for n = ARGV[1], ARGV[2] do {body} end return 1", 0, count,
+                              count + step - 1)) == 1:
+        count += step
+    check(is_refusal(reply), f"the node is full: {reply}")
+    return count
+
+
+@pytest.mark.parametrize("size, command", [(1024, "'APPEND', n, 'x'"), (4096, "'SETRANGE', n, 4096, 'x'"),
+                                           (65536, "'SETBIT', n, 8 * 65536, 1"),
+                                           (MB, f"'BITFIELD', n, 'SET', 'u8', 8 * {MB}, 1")])
+def test_strings_that_grow_a_little(size, command):
+    """Each moves to the allocator's next size class."""
+    with limited([200], "0") as (node,):
+        client = Connection(node)
+        count = fill_by_script(client, f"redis.call('SET', n, string.rep('x', {size}))", MB // size)
+        script = f"redis.call('DEL', 'none') for n = 0, ARGV[1] - 1 do redis.call({command}) end"
+        reply = client.do("EVAL", script, 0, count)
+        check("OOM" in str(reply), f"the script is stopped: {reply}")
+
+
+@pytest.mark.parametrize("size", [2 * MB, 8192])
+def test_transaction_that_grows_strings_a_little(size):
+    with limited([200], "0") as (node,):
+        client = Connection(node)
+        count = fill_by_script(client, f"redis.call('SET', n, string.rep('x', {size}))", 2 * MB // size)
+        count -= 6 * MB // size
+        client.do("DEL", *range(count, count + 6 * MB // size))
+        await_fact(lambda: int(client.info("raft_memory_room_bytes")) > MB and client.ask("SET k 1") == "+OK", "room")
+        reply = transaction(client, [["APPEND", n, "x"] for n in range(count)])
+        check(names_limit(reply), f"the transaction is refused: {str(reply)[:200]}")
+        expect(transaction(client, [["APPEND", 0, "x"]] * 100)[-1], size + 100, "one that grows one string runs")
+
+
+def test_ordinary_work_on_strings_fits():
+    with limited([200], "0") as (node,):
+        client = Connection(node)
+        for script in ("for n = 1, 30000 do redis.call('APPEND', 'log', ARGV[1]) end",
+                       "for n = 1, 30000 do redis.call('SETRANGE', 'k', 65536, 'x') redis.call('DEL', 'k') end"):
+            expect(client.do("EVAL", script + " return 1", 0, "x" * 1000), 1, script)
+
+
+@pytest.mark.parametrize("addition, removal", [("'SADD', KEYS[1]", "SREM"), ("'HSET', KEYS[1], 'f' .. n", "HDEL"),
+                                               ("'ZADD', KEYS[1], 1", "ZREM")], ids=["set", "hash", "sorted_set"])
+def test_script_that_leaves_many_holes(addition, removal):
+    """Each removal notes its key, so a long name stands for many keys."""
+    with limited([200], "0") as (node,):
+        client = Connection(node)
+        key = "k" * 1000
+        client.do("EVAL", f"for n = 0, 40000 do redis.call({addition}, 'f' .. n) end", 1, key)
+        fill_by_script(client, "redis.call('SET', n, string.rep('x', 65536))", 16)
+        script = f"local r = 0 for n = 1, 40000 do r = r + redis.call('{removal}', KEYS[1], 'f' .. n) end return r"
+        expect(client.do("EVAL", script, 1, key), 40000, "a full node removes them all")
 
 
 def test_ordinary_work_on_small_sets_fits():

@@ -145,32 +145,18 @@ Test(set, stays_packed_up_to_its_limits) {
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct set_limits limits = {512, cases[i].members_max, cases[i].size_max, i};
-        struct storages_settings settings = {.set_max_listpack_entries = cases[i].members_max,
-                                             .set_max_listpack_value = cases[i].size_max};
         struct set *set = set_create();
         for (int n = 0; n <= cases[i].packed; n++) {
             char member[300];
             snprintf(member, sizeof(member), "m%0*d", cases[i].size - 1, n);
             cr_assert(set_add(set, bytes_of_text(member), &limits));
             cr_assert_not(set_add(set, bytes_of_text(member), &limits));
-            cr_assert_eq(set_class.surplus(set, &settings) > 0, n < cases[i].packed);
+            if (cases[i].members_max == 128)
+                cr_assert_eq(set_class.surplus(set) > 0, n < cases[i].packed);
             cr_assert_eq(set_class.elements(set) == NULL, n < cases[i].packed, "case %zu: %d", i,
                          n);
         }
         set_check(set);
-        set_destroy(set);
-    }
-}
-
-/* No growth would show these conversions. */
-Test(set, lowered_limits_leave_a_set_packed) {
-    static const struct set_limits usual = {512, 128, 64, 0};
-    static const struct set_limits lowered[] = {{512, 1, 64, 0}, {512, 128, 1, 0}};
-    for (size_t i = 0; i < COUNT_OF(lowered); i++) {
-        struct set *set = set_create();
-        cr_assert(set_add(set, BYTES("one"), &usual) && set_add(set, BYTES("two"), &usual));
-        cr_assert(set_add(set, BYTES("three"), &lowered[i]));
-        cr_expect_null(set_class.elements(set), "case %zu", i);
         set_destroy(set);
     }
 }
@@ -649,9 +635,15 @@ struct forms {
     uint32_t packed_holes; /* commands after which a packed set had holes */
 };
 
-static const struct set *set_of_key(struct fixture *fixture, const char *key) {
+static struct set *set_of_key(struct fixture *fixture, const char *key) {
     const struct item *item = keyspace_physical(fixture_storages(fixture), 0, bytes_of_text(key));
     return item == NULL || item_type(item) != ITEM_SET ? NULL : item_value(item);
+}
+
+static void make_table(struct set *set, struct storages *storages) {
+    struct set_limits limits = {.hash_seed = storages_hash_seed(storages)};
+    cr_assert(set_add(set, BYTES("other"), &limits) && set_remove(set, BYTES("other"), false));
+    cr_assert_not_null(set_class.elements(set));
 }
 
 static void run_on_both_forms(struct forms *forms, const char *line) {
@@ -664,15 +656,12 @@ static void run_on_both_forms(struct forms *forms, const char *line) {
     cr_assert_eq(work_done(tables) - work_done(packed), work_ahead, "the work of %s", line);
     cr_assert_eq(packed->unit_holes, tables->unit_holes, "the holes of %s", line);
     for (char key[] = "a"; key[0] <= 'c'; key[0]++) {
-        const struct set *one = set_of_key(forms->tables, key);
+        struct set *one = set_of_key(forms->tables, key);
         const struct set *other = set_of_key(forms->packed, key);
         cr_assert_eq(one == NULL, other == NULL, "%s", line);
         if (one == NULL) continue;
-        struct storages_settings settings = packed->settings;
-        for (int lowered = 0; lowered < 2; lowered++, settings.set_max_listpack_value = 30)
-            cr_assert_eq(set_class.surplus(one, &settings), set_class.surplus(other, &settings),
-                         "%s", line);
-        cr_assert(set_is_integers(one) || set_class.elements(one) != NULL);
+        if (!set_is_integers(one) && set_class.elements(one) == NULL) make_table(one, tables);
+        cr_assert_eq(set_class.surplus(one), set_class.surplus(other), "%s", line);
         cr_assert_eq(set_span(one), set_span(other), "%s", line);
         cr_assert_eq(set_class.digest(one), set_class.digest(other), "%s", line);
         cr_assert_eq(set_class.logical_size(one), set_class.logical_size(other), "%s", line);
@@ -740,22 +729,14 @@ static void run_random_command(struct forms *forms) {
     buffer_clear(&line);
 }
 
-static struct fixture *fixture_with_limit(long long limit) {
-    struct fixture *fixture = fixture_create();
-    fixture_format(fixture, "%%level %d", LEVEL_NEWEST);
-    const char *answer = fixture_format(
-        fixture, "RAFT SET set-max-listpack-entries %lld set-max-listpack-value %lld", limit,
-        limit < 64 ? 64 : limit);
-    cr_assert_str_eq(answer, "+OK");
-    return fixture;
-}
-
 Test(set, random_commands_cannot_tell_a_packed_set_from_a_table) {
-    static const long long limits[] = {6, 12, 128, INT64_MAX};
-    for (uint64_t seed = 0; seed < 2 * COUNT_OF(limits); seed++) {
-        struct forms forms = {.tables = fixture_with_limit(0),
-                              .packed = fixture_with_limit(limits[seed / 2]),
-                              .members = seed % 2 == 0 ? 16 : 50};
+    static const uint64_t members[] = {16, 50, 400};
+    for (uint64_t seed = 0; seed < 3 * COUNT_OF(members); seed++) {
+        struct forms forms = {.tables = fixture_create(),
+                              .packed = fixture_create(),
+                              .members = members[seed % COUNT_OF(members)]};
+        fixture_format(forms.tables, "%%level %d", LEVEL_NEWEST);
+        fixture_format(forms.packed, "%%level %d", LEVEL_NEWEST);
         random_init(&forms.random, seed);
         for (int unit = 0; unit < 60; unit++) {
             char line[32];
@@ -828,8 +809,10 @@ Test(set, intersecting_integers_counts_the_work_of_lookups) {
     fixture_destroy(fixture);
 }
 
+#define LONG_MEMBER "01234567890123456789012345678901234567890123456789012345678901234"
+
 Test(set, a_surplus_that_goes_is_not_credited_from_its_level_on) {
-    enum { MEMBER = 32 + 1, SURPLUS = 29, TABLE = 256 + 2 * SURPLUS };
+    enum { MEMBER = 32 + 1, SURPLUS = 29, TABLE = 256 + 128 * SURPLUS };
     static const struct {
         const char *line;
         int64_t growth, charge;
@@ -838,18 +821,20 @@ Test(set, a_surplus_that_goes_is_not_credited_from_its_level_on) {
         {"sadd s c", MEMBER, TABLE},
         {"sadd s d", MEMBER, 0},
         {"smove s t c", 0, TABLE},
-        {"sadd short long", MEMBER + 3, TABLE - SURPLUS},
-        {"sadd long longer", MEMBER + 5, 0},
+        {"smove long short " LONG_MEMBER, 0, 256 + 2 * SURPLUS},
         {"srem u a", -MEMBER, SURPLUS},
     };
     for (int level = LEVEL_OF_PACKED_SETS - 1; level <= LEVEL_OF_PACKED_SETS; level++) {
         struct fixture *fixture = fixture_create();
         fixture_format(fixture, "%%level %d", level);
-        fixture_run(fixture, "RAFT SET set-max-listpack-entries 2 set-max-listpack-value 3");
-        static const char *const lines[] = {"sadd s a b", "sadd t a b", "sadd u a b",
-                                            "sadd short a", "sadd long long"};
-        for (size_t i = 0; i < COUNT_OF(lines); i++)
-            fixture_run(fixture, lines[i]);
+        for (int n = 1; n < 128; n++) {
+            fixture_format(fixture, "sadd s a m%d", n);
+            fixture_format(fixture, "sadd t a m%d", n);
+        }
+        fixture_run(fixture, "sadd u a b");
+        fixture_run(fixture, "sadd short a b");
+        fixture_run(fixture, "sadd long " LONG_MEMBER " x" LONG_MEMBER);
+        fixture_run(fixture, "RAFT SET set-max-listpack-entries 0"); /* It has no effect here. */
         fixture_run(fixture, "%room 100000");
         for (size_t i = 0; i < COUNT_OF(cases); i++) {
             int64_t before = fixture_storages(fixture)->meter.growth;

@@ -186,7 +186,8 @@ def test_witness_that_leads():
                 expect([info(node)[name] for name in ("raft_leader_id", "master_port")], ["0", "0"], "INFO")
                 expect(ask(node, "ROLE")[1:4], ["", 0, "connect"], "ROLE")
                 expect({fields(member)["role"] for member in ask(node, "RAFT NODES")}, {"follower"}, "RAFT NODES")
-                expect([web.get(node, path).status for path in ("/leader", "/member")], [503, 503], "probes")
+                expect(web.get(node, "/leader").status, 503, "/leader")
+                await_fact(lambda node=node: web.get(node, "/member").status == 503, "the last read index is too old")
                 expect(master_port(node), None, "the Sentinel's master")
         for node in (follower, witness):
             await_fact(lambda node=node: master_port(node) == follower.address[1], "the data node becomes the master")

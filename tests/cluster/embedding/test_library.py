@@ -375,7 +375,11 @@ ENDINGS = {
     "dump": (f"node = serving({SAVING}); ask(node, 'SET key value')", 0),
     "failed dump": (f"node = serving({SAVING}); ask(node, 'SET key value'); os.mkdir('dump.rdb')", -1),
     "script": ("node = serving(*BUSY); run_endless_script(node)", 0),
-    "script that prevents the dump": (f"node = serving(*BUSY, {SAVING}); run_endless_script(node)", -1),
+    "script that delays the dump": (f"""
+        node = serving(*BUSY, {SAVING}, "--lua-budget", "100000000")
+        ask(node, 'SET key value')
+        run_endless_script(node)
+        stop = lambda node, stop=stop: stop(node) or os.access("dump.rdb", os.F_OK) - 1""", 0),
 }
 
 

@@ -157,6 +157,7 @@ Test(number, reads_short_decimals_as_strtod_does) {
     static const char alphabet[] = "01234567890123456789009..-";
     struct random random;
     random_init(&random, 3);
+    uint32_t valid_count = 0;
     for (int i = 0; i < 200000; i++) {
         char text[18] = {0}, *end;
         size_t size = 1 + random_below(&random, sizeof(text) - 1);
@@ -166,7 +167,9 @@ Test(number, reads_short_decimals_as_strtod_does) {
         bool valid = number_parse_double(bytes_of(text, size), &value);
         if (valid != (end == text + size) || (valid && load_u64(&value) != load_u64(&expected)))
             cr_assert_fail("%s", text);
+        valid_count += valid;
     }
+    cr_expect_gt(valid_count, 50000);
 }
 
 /* Answers of redis-server to ZRANGEBYSCORE. */

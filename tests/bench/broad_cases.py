@@ -273,7 +273,8 @@ OTHER_TYPES = [
                                   ("PFCOUNT of 7 keys", f"PFCOUNT {SEVEN}", HEAVY),
                                   ("PFMERGE of 7 keys", f"PFMERGE result {SEVEN}", HEAVY))),
     Case("GEOADD and ZREM", "GEOADD key 13.36 38.11 new:#; ZREM key new:#", PLACES),
-    Case("GEOPOS", "GEOPOS key p:#", PLACES),
+    Case("GEOPOS", "GEOPOS key p:#", PLACES,
+         reason="The C library prints Redis 7.0's 17 decimals, and Redis 8 prints fewer"),
     Case("GEODIST", "GEODIST key p:# p:@", PLACES),
     Case("GEOSEARCH", "GEOSEARCH key FROMLONLAT 14 37.5 BYRADIUS 10 km ASC", PLACES, HEAVY),
 ]

@@ -4,6 +4,8 @@
  * level. tests/bench/bench_costs.c compares the costs with CPU time. */
 #pragma once
 
+#include <math.h>
+
 #include "storages/core/keyspace/keyspace.h"
 
 enum {
@@ -14,6 +16,7 @@ enum {
     COST_INSERT = 24, /* adding or removing an element, beyond finding its place */
     COST_PRINT_FLOAT = 130,
     COST_PARSE_FLOAT = 30,
+    COST_POWER = 40,
     COST_LONG_DOUBLE = 350, /* parsing and printing one */
     COST_MESSAGE = 20,      /* putting one into the outbox, and taking it out */
     COST_RECIPIENT = 8,
@@ -45,6 +48,12 @@ static inline uint64_t cost_of_new_bytes(uint64_t size) {
 /* Parsing a number that is not a small integer. */
 static inline uint64_t cost_of_parsing(struct bytes text) {
     return COST_PARSE_FLOAT + text.size / 2;
+}
+
+/* fmod() takes a step for each bit of the quotient. */
+static inline uint64_t cost_of_remainder(double a, double b) {
+    int bits = (int)(load_u64(&a) >> 52 & 0x7ff) - (int)(load_u64(&b) >> 52 & 0x7ff);
+    return 8 + (isfinite(a) && bits > 0 ? 2 * (uint64_t)bits : 0);
 }
 
 /* Printing a double, beyond the cost of printing an integer. */

@@ -6,7 +6,7 @@
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/structures/power.h"
 
-enum { COST_OF_TERM = 4, COST_OF_POWER = 40 };
+enum { COST_OF_TERM = 4 };
 
 bool expression_is_true(struct expression_value value) {
     if (value.kind == EXPRESSION_STRING) return value.text.size > 0;
@@ -52,12 +52,6 @@ static struct expression_value compare(struct expression_context *context,
     return expression_number(are_null == (operation == OPERATOR_EQUAL));
 }
 
-/* fmod() takes a step for each bit of the quotient. */
-static uint64_t cost_of_remainder(double a, double b) {
-    int bits = (int)(load_u64(&a) >> 52 & 0x7ff) - (int)(load_u64(&b) >> 52 & 0x7ff);
-    return 8 + (isfinite(a) && bits > 0 ? 2 * (uint64_t)bits : 0);
-}
-
 static double calculate(struct json_budget *budget, enum expression_operator operation, double a,
                         double b) {
     switch (operation) {
@@ -72,7 +66,7 @@ static double calculate(struct json_budget *budget, enum expression_operator ope
     case OPERATOR_REMAINDER:
         return json_spend(budget, cost_of_remainder(a, b)) ? power_remainder(a, b) : 0;
     default:
-        return json_spend(budget, COST_OF_POWER) ? power(a, b) : 0;
+        return json_spend(budget, COST_POWER) ? power(a, b) : 0;
     }
 }
 

@@ -22,8 +22,8 @@ fuzz_targets = [
     'skips', 'snapshot_packets', 'source']],
   [resp, ['reply', 'request']],
   [sentinel, ['sentinel']],
-  [storages, ['accounts', 'commands', 'expression', 'filters', 'graph_file', 'hyperloglog', 'json', 'json_cbor',
-    'json_regex', 'libraries', 'pipeline', 'query', 'rdb', 'rdb_transcode', 'schema', 'shard_balancing',
+  [storages, ['accounts', 'attribute_filter', 'commands', 'expression', 'filters', 'graph_file', 'hyperloglog', 'json',
+    'json_cbor', 'json_regex', 'libraries', 'pipeline', 'query', 'rdb', 'rdb_transcode', 'schema', 'shard_balancing',
     'shard_entries', 'shard_state', 'slot_transfer', 'time_series', 'users']],
 ]
 fuzz_programs = []

@@ -3,6 +3,7 @@ SOURCES = {
     "accounts": ["storages/core/keyspace/accounts.c", "storages/core/acl/users.c"],
     "admin": [f"src/admin/core/{name}.c" for name in ("address", "answer", "copy", "restore_plan", "text", "view")],
     "all_keys": ["src/replica/remote/all_keys.c", "storages/shards/slot_walk.c"],
+    "attribute_filter": [f"storages/vector_set/attribute_{name}.c" for name in ("filter", "filter_parse", "scan")],
     "bootstrap_plan": ["src/server/config/bootstrap_plan.c"],
     "commands": ["base/glob.c", "base/table.c", "storages/core/command/command_docs.c",
         "storages/core/keyspace/databases.c",

@@ -1,6 +1,6 @@
 executable('tests', [
     'extra_types.c', 'json_model.c', 'json_model_path.c', 'test_accounts.c', 'test_allowance.c', 'test_aof.c',
-    'test_backlog.c', 'test_bitmaps.c', 'test_command.c', 'test_conditions.c', 'test_deadline_tree.c',
+    'test_attribute_filter.c', 'test_backlog.c', 'test_bitmaps.c', 'test_command.c', 'test_conditions.c', 'test_deadline_tree.c',
     'test_defragment.c', 'test_dump.c', 'test_fast_paths.c',
     'test_edit_history.c', 'test_effects.c', 'test_emitter.c', 'test_events.c', 'test_eviction.c',
     'test_extra_types.c', 'test_feeds.c', 'test_field_expiry.c', 'test_geo.c', 'test_hyperloglog.c', 'test_json.c',

@@ -285,7 +285,7 @@ static void run_restore(struct command_call *call) {
     bool is_relaxed = storages_settings(call->storages)->rdb_version_is_relaxed != 0;
     struct rdb_source source = {.level = command_level(call), .is_relaxed = is_relaxed};
     if (!dump_open(&dump, &source)) {
-        reply_error(call->reply, "ERR DUMP payload version or checksum are wrong");
+        reply_error(call->reply, REPLY_PAYLOAD_VERSION);
         return;
     }
     struct runner *runner = runner_with_functions(call->storages);

@@ -480,8 +480,9 @@
     DIRECTIVE(AOF_LOAD_TRUNCATED, "Import an AOF even if its last file is truncated.")             \
     DIRECTIVE(RDBCOMPRESSION, "Compress strings in snapshots.")                                    \
     DIRECTIVE(RDB_VERSION_CHECK,                                                                   \
-        "With relaxed, an import, a full sync and RESTORE accept a newer RDB version than Hamok "  \
-        "knows, provided that it knows every type and opcode in the data.")                        \
+        "With relaxed, a full sync and a restore accept a newer RDB version than Hamok knows, "    \
+        "provided that it knows every type and opcode in the data. An import at start-up does "    \
+        "so unless strict is set explicitly.")                                                     \
     DIRECTIVE(RAFT_SNAPSHOT_LOG_MIN,                                                               \
         "The minimum growth of the Raft log that triggers a snapshot and log compaction. " \
         "The default rises to at most 512mb with the write rate. Any other value is fixed.") \

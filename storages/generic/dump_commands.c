@@ -145,7 +145,7 @@ static struct item *read_payload(struct command_call *call, struct rdb_source so
         allowance_refuse(call);
     } else {
         work_add(call->storages, dump.size);
-        reply_error(call->reply, "ERR Bad data format");
+        reply_error(call->reply, REPLY_BAD_PAYLOAD);
     }
     return NULL;
 }
@@ -163,7 +163,7 @@ static void run_restore(struct command_call *call) {
     struct rdb_source source = {.level = command_level(call),
                                 .is_relaxed = call->storages->settings.rdb_version_is_relaxed != 0};
     if (!dump_open(&dump, &source)) {
-        reply_error(call->reply, "ERR DUMP payload version or checksum are wrong");
+        reply_error(call->reply, REPLY_PAYLOAD_VERSION);
         return;
     }
     uint8_t module = 0;

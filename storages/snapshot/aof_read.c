@@ -8,6 +8,7 @@
 #include "resp/request.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_dump.h"
 #include "storages/generic/enabled_modules.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/snapshot/aof_rewrite.h"
@@ -160,6 +161,14 @@ static bool has_set_ttl(const struct command_call *call, int64_t earliest_before
            starts_with(bytes_of_text(call->command->name), BYTES("restore"));
 }
 
+static void note_payload_version(struct aof_reader *reader, const struct command_call *call) {
+    struct bytes name = bytes_of_text(call->command->name);
+    bool is_of_key = starts_with(name, BYTES("restore"));
+    if (!is_of_key && !bytes_equal(name, BYTES("function|restore"))) return;
+    unsigned version = dump_version(call->args[is_of_key ? 3 : 2]);
+    if (rdb_version_is_unknown(version)) reader->statistics.unknown_version = version;
+}
+
 static bool run(struct aof_reader *reader, struct logged_command *logged) {
     logged->count = aof_rewrite(logged->args, logged->count);
     const struct bytes *args = logged->args;
@@ -203,6 +212,7 @@ static bool run(struct aof_reader *reader, struct logged_command *logged) {
     if (has_set_ttl(&call, earliest_ms))
         return fail_command(reader, logged, BYTES("it sets a TTL whose start was not logged"));
     reader->statistics.commands += 1;
+    note_payload_version(reader, &call);
     if (reply.errors == 0) return true;
     if (!may_have_failed_in_redis(command, last_error(reader)))
         return fail_command(reader, logged, last_error(reader));
@@ -333,6 +343,7 @@ static bool feed_rdb(struct aof_reader *reader, struct bytes bytes) {
     if (!rdb_reader_is_complete(reader->rdb)) return true;
     reader->offset = rdb_reader_statistics(reader->rdb).bytes;
     reader->statistics.skipped_modules = rdb_reader_statistics(reader->rdb).skipped_modules;
+    reader->statistics.unknown_version = rdb_reader_statistics(reader->rdb).unknown_version;
     storages_need_modules(reader->storages, rdb_reader_statistics(reader->rdb).modules);
     reader->statistics.has_newer_base = rdb_reader_is_of_redis_8(reader->rdb);
     reader->runs_as_redis_8 =

@@ -43,6 +43,7 @@ struct aof_statistics {
     uint64_t failed_scripts;             /* of these, the scripts that returned an error */
     bool has_newer_base;                 /* rdb_reader_is_of_redis_8() */
     struct module_names skipped_modules; /* of the base */
+    unsigned unknown_version; /* of the base or a payload; see struct rdb_read_statistics */
 };
 struct aof_statistics aof_reader_statistics(const struct aof_reader *reader);
 

@@ -43,9 +43,16 @@ static void complete_restore(struct storages *storages) {
 }
 
 static void reject_file(struct storages *storages) {
+    static const char *const remedies[] = {
+        [RDB_REMEDY_RELAX_VERSION] = "to try it anyway, set rdb-version-check relaxed",
+        [RDB_REMEDY_DELETE_KEY] = RDB_DELETE_KEY_TEXT,
+        [RDB_REMEDY_AVOID_OPCODE] = RDB_AVOID_OPCODE_TEXT,
+    };
+    const char *remedy = remedies[rdb_reader_remedy(storages->source_reader)];
     struct buffer text = {0};
     buffer_append_format(&text, "cannot load the file: %s",
                          rdb_reader_error(storages->source_reader));
+    if (remedy != NULL) buffer_append_format(&text, ": %s", remedy);
     live_restore_abort(storages, storages->restore.id, RESTORE_FAILED, buffer_bytes(&text));
     buffer_clear(&text);
 }

@@ -144,6 +144,7 @@ bool rdb_converter_end(struct rdb_converter *converter, struct buffer *out) {
     struct rdb_read_statistics read = rdb_reader_statistics(converter->reader);
     converter->statistics.skipped_modules = read.skipped_modules;
     converter->statistics.missing_slots = read.missing_slots;
+    converter->statistics.unknown_version = read.unknown_version;
     rdb_begin_piece(converter->output, out);
     put_indexes(converter);
     dump_write_libraries(&converter->options.storages->libraries, out);

@@ -50,5 +50,6 @@ struct rdb_convert_statistics {
     uint64_t module_keys;     /* dropped */
     struct module_names skipped_modules; /* whose AUX records had no data */
     uint32_t missing_slots;              /* if the input is the file of one shard */
+    unsigned unknown_version;            /* as in struct rdb_read_statistics */
 };
 struct rdb_convert_statistics rdb_converter_statistics(const struct rdb_converter *converter);

@@ -503,13 +503,50 @@ static bool is_array(const struct rdb_reader *reader, uint8_t type) {
     return type == RDB_ARRAY && !rdb_source_is_valkey(reader->loader.source);
 }
 
+/* The error of a full sync is replicated state, so older levels keep their texts. */
+static bool explains_unknown_types(const struct rdb_reader *reader) {
+    return reader->options.mode == RDB_IMPORT &&
+           reader->loader.source.level >= LEVEL_OF_NEWER_DUMPS;
+}
+
+static enum rdb_progress refuse_array(struct rdb_reader *reader) {
+    if (explains_unknown_types(reader)) reader->remedy = RDB_REMEDY_DELETE_KEY;
+    return rdb_not_supported(&reader->input, "an array");
+}
+
+/* Every type is followed by its key, which is read only for the error. */
+static enum rdb_progress state_unknown_key(struct rdb_reader *reader) {
+    struct bytes key;
+    enum rdb_progress progress = rdb_read_string(&reader->input, &key);
+    if (progress == RDB_NEED_MORE) return progress;
+    reader->has_key = progress == RDB_GO_ON;
+    if (reader->has_key) {
+        keep(&reader->key, bytes_slice(key, 0, ERROR_TEXT_SIZE));
+        reader->remedy = RDB_REMEDY_DELETE_KEY;
+    }
+    return fail(reader, ERROR_MALFORMED, "a key of unknown type %u", reader->type);
+}
+
+static enum rdb_progress refuse_unknown(struct rdb_reader *reader, uint8_t type) {
+    if (!explains_unknown_types(reader))
+        return fail(reader, ERROR_MALFORMED, "a key of unknown type %u", type);
+    if (type >= RDB_OPCODE_MIN) {
+        reader->remedy = RDB_REMEDY_AVOID_OPCODE;
+        return fail(reader, ERROR_MALFORMED, "unknown opcode %u", type);
+    }
+    reader->type = type;
+    reader->fault_offset = offset(reader);
+    reader->state = state_unknown_key;
+    return RDB_GO_ON;
+}
+
 static enum rdb_progress state_key(struct rdb_reader *reader) {
     struct bytes key;
     enum rdb_progress progress = rdb_read_string_with(&reader->input, ITEM_BEYOND_KEY_MAX, &key);
     if (progress != RDB_GO_ON) return progress;
     rdb_keep_string(&reader->input, key, &reader->key);
     reader->has_key = true;
-    if (is_array(reader, reader->type)) return rdb_not_supported(&reader->input, "an array");
+    if (is_array(reader, reader->type)) return refuse_array(reader);
     if (is_of_module(reader->type)) {
         reader->state = state_module;
         return RDB_GO_ON;
@@ -522,7 +559,7 @@ static enum rdb_progress begin_key(struct rdb_reader *reader, uint8_t type) {
     reader->codec =
         rdb_codec_reading(reader->storages, reader->loader.source, type, NULL, &reader->form);
     bool is_known = reader->codec != NULL || is_of_module(type) || is_array(reader, type);
-    if (!is_known) return fail(reader, ERROR_MALFORMED, "a key of unknown type %u", type);
+    if (!is_known) return refuse_unknown(reader, type);
     bool may_be_ours = has_our_form(reader) || type == RDB_MODULE_2; /* its id follows the key */
     if (literal && (!may_be_ours || !reader->has_size)) return refuse_snapshot_key(reader);
     reader->type = type;
@@ -893,11 +930,14 @@ static enum rdb_progress state_header(struct rdb_reader *reader) {
         if (is_valid && source->level >= LEVEL_OF_FOREIGN_FILES)
             reader->remedy = RDB_REMEDY_RELAX_VERSION;
         return fail(reader, ERROR_VERSION,
-                    "RDB version %u of %s is not supported: this version reads the files of Redis "
-                    "up to 8.8 (RDB 1 to %u) and of Valkey up to 9 (RDB %u)",
-                    source->version, is_valkey ? "Valkey" : "Redis", RDB_VERSION_NEWEST,
-                    RDB_VERSION_VALKEY);
+                    "RDB version %u of %s is not supported: this version reads the files of %s",
+                    source->version, is_valkey ? "Valkey" : "Redis",
+                    source->level >= LEVEL_OF_NEWER_DUMPS
+                        ? "Redis up to 8.10 (RDB 1 to 15) and of Valkey up to 9.2 (RDB 80 and 81)"
+                        : "Redis up to 8.8 (RDB 1 to 14) and of Valkey up to 9 (RDB 80)");
     }
+    if (rdb_version_is_unknown(source->version))
+        reader->statistics.unknown_version = source->version;
     reader->input.at += RDB_HEADER_SIZE;
     reader->state = state_opcode;
     return RDB_GO_ON;

@@ -4,7 +4,7 @@
  *   RDB_LITERAL  a file of rdb_write.h: everything as it was, array order, encodings, expired keys
  *                and log time included. A file that does not reproduce its full digest is damaged;
  *                one without a digest is refused.
- *   RDB_IMPORT   any dump.rdb of Redis up to 8.8 and of Valkey up to 9 (rdb_version.h), and ours:
+ *   RDB_IMPORT   any dump.rdb of Redis or Valkey in a version of rdb_version.h, and ours:
  * keys in the order of the file, encodings by the storages' own settings, hamok's AUX fields
  * ignored. As a Redis master does, keys that have expired and empty collections are left out. Equal
  * files and options give equal storages on every node.
@@ -91,7 +91,16 @@ enum rdb_remedy {
     RDB_REMEDY_RELAX_VERSION,
     RDB_REMEDY_KEEP_MODULE, /* only with `excluded_modules` */
     RDB_REMEDY_SAVE_AGAIN,  /* dropping works too, but a newer Redis can convert the value */
+    /* No option helps with these two: the data must change on the source. */
+    RDB_REMEDY_DELETE_KEY,
+    RDB_REMEDY_AVOID_OPCODE,
 };
+#define RDB_DELETE_KEY_TEXT                                                                        \
+    "on the source, delete all keys of this type or store them as ordinary types. If it has no "   \
+    "such key, the file is corrupt"
+#define RDB_AVOID_OPCODE_TEXT                                                                      \
+    "on the source, stop using the feature that writes it, such as hash templates in Redis 8.10, " \
+    "and rewrite its keys with ordinary commands. If it uses no new feature, the file is corrupt"
 #define RDB_SAVE_AGAIN_TEXT                                                                        \
     "to keep time series of Redis Stack 7.2 or older, load the data into Redis 8 with its "        \
     "modules, run SAVE, and use that dump"
@@ -121,6 +130,7 @@ struct rdb_read_statistics {
     /* RDB_IMPORT without `keeps_shards` and `level`: a shard wrote the file, and did not have this
      * many slots. */
     uint32_t missing_slots;
+    unsigned unknown_version; /* the file's version if rdb_version_is_unknown(), otherwise 0 */
 };
 struct rdb_read_statistics rdb_reader_statistics(const struct rdb_reader *reader);
 /* The size of a string that is arriving, unless its memory is allocated already. Otherwise 0. */

@@ -6,6 +6,7 @@
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/waiters.h"
+#include "storages/core/rdb/rdb_dump.h"
 #include "storages/generic/enabled_modules.h"
 #include "storages/snapshot/live_load.h"
 
@@ -155,6 +156,8 @@ static const char *const remedies[] = {
                                  "REPLICAOF (see docs/start/migrate-from-redis.md)",
     [RDB_REMEDY_SAVE_AGAIN] = ": to keep time series of Redis Stack 7.2 or older, upgrade the "
                               "source to Redis 8 (see docs/start/migrate-from-redis.md)",
+    [RDB_REMEDY_DELETE_KEY] = (": " RDB_DELETE_KEY_TEXT ". To continue, repeat REPLICAOF"),
+    [RDB_REMEDY_AVOID_OPCODE] = (": " RDB_AVOID_OPCODE_TEXT ". To continue, repeat REPLICAOF"),
 };
 
 static void stop_loading(struct storages *storages) {
@@ -297,6 +300,16 @@ void source_describe_command(struct buffer *out, const struct bytes *args, uint3
     }
 }
 
+/* A source sends RESTORE with the payload that it got, whose type or version may be unknown. */
+static const char *remedy_for_reply(const struct storages *storages, struct bytes reply) {
+    if (storages->level < LEVEL_OF_NEWER_DUMPS) return "";
+    if (bytes_equal(reply, BYTES("-" REPLY_BAD_PAYLOAD "\r\n")))
+        return ": delete that key on the source or store it as an ordinary type, and repeat "
+               "REPLICAOF";
+    bool is_newer = bytes_equal(reply, BYTES("-" REPLY_PAYLOAD_VERSION "\r\n"));
+    return remedies[is_newer ? RDB_REMEDY_RELAX_VERSION : RDB_REMEDY_NONE];
+}
+
 static void stop_at_error(const struct command_call *call, struct bytes reply) {
     bool is_line = reply.size >= 3 && reply.data[0] == '-';
     struct buffer text = {0};
@@ -305,6 +318,7 @@ static void stop_at_error(const struct command_call *call, struct bytes reply) {
     buffer_append_bytes(&text, BYTES(": "));
     buffer_append_bytes(&text, is_line ? bytes_slice(reply, 1, reply.size - 3)
                                        : BYTES("its reply contains an error"));
+    buffer_append_format(&text, "%s", remedy_for_reply(call->storages, reply));
     source_stop(call->storages, SOURCE_STOP_BROKEN, buffer_bytes(&text));
     buffer_clear(&text);
 }

@@ -120,7 +120,7 @@ static void check_converted(struct bytes file, enum rdb_target target, bool is_l
 static void put_around(struct buffer *file, struct bytes middle, bool is_valkey, bool is_newer) {
     struct crc64 crc;
     if (is_valkey)
-        buffer_append_format(file, "VALKEY%03d", RDB_VERSION_VALKEY + is_newer);
+        buffer_append_format(file, "VALKEY%03d", RDB_VERSION_VALKEY_NEWEST + is_newer);
     else
         buffer_append_format(file, "REDIS%04d", RDB_VERSION_NEWEST + is_newer);
     buffer_append_bytes(file, middle);

@@ -3,11 +3,12 @@
 Converted dumps are loaded by the redis-server on PATH. In the long cases, Redis 8 and Valkey 9 load our dumps and
 payloads too."""
 import pathlib
+import shutil
 import subprocess
 
 import pytest
 
-from harness import build, nodes, programs
+from harness import build, nodes, programs, rdb
 from harness.checks import check, expect
 from harness.waits import PATIENCE_SECONDS, await_fact
 from migration import contents, servers
@@ -94,6 +95,43 @@ def test_dump_and_payloads(recording, directory):
         expect(save(node, directory / "lowest.rdb").read_bytes()[:9], b"REDIS0010", "a dump without field expiry")
 
 
+@pytest.mark.parametrize(("recording", "version", "is_known"),
+                         [(REDIS, 15, True), (VALKEY, 81, True), (REDIS, 16, False), (VALKEY, 82, False)],
+                         ids=["15", "81", "16", "82"])
+@pytest.mark.parametrize("name", ["dump.rdb", "restore.rdb", "appendonlydir"])
+def test_newer_version(recording, version, is_known, name, directory):
+    """No server with these versions is packaged, so the recordings get another number and checksum."""
+    is_aof = name == "appendonlydir"
+    copy = directory / f"{version}-{name}"
+    (shutil.copytree if is_aof else shutil.copy)(recording / (name if is_aof else "dump.rdb"), copy)
+    file = copy / "appendonly.aof.2.base.rdb" if is_aof else copy
+    file.write_bytes(rdb.file_as_version(file.read_bytes(), version))
+    expected = contents.load(recording / ("appendonlydir.json" if is_aof else "dump.json"))
+    with hamok({name: copy}, ["--rdb-version-check", "strict"] if is_known else []) as (node,):
+        expect_contents(contents.read(node.client), expected, f"RDB {version}")
+        expect(node.client("FCALL", "answer", 0), 42, "a function of the dump")
+        expect(f"uses RDB version {version}, which is newer" in node.log(), not is_known, "the warning")
+        expect(node.client("CONFIG", "GET", "rdb-version-check")[1], "strict", "the cluster's setting")
+
+
+@pytest.mark.parametrize(("recording", "version"), [(REDIS, 15), (VALKEY, 81)], ids=["15", "81"])
+def test_newer_version_in_a_running_cluster(recording, version):
+    expected = contents.load(recording / "dump.json")
+    data = rdb.file_as_version((recording / "dump.rdb").read_bytes(), version)
+    payloads = {name: rdb.payload_as_version(bytes.fromhex(payload), version).hex()
+                for name, payload in contents.load(recording / "payloads.json").items()}
+    with hamok({}, ["--redis-compatibility", "8"]) as (node,):
+        client = node.client
+        client("RAFT", "RESTORE", "DATA", client("RAFT", "RESTORE", "BEGIN", len(data)), 0, data)
+        expect_contents(contents.read(client), expected, "RAFT RESTORE")
+        restore_all(client, payloads, expected)
+        expect_contents(contents.read(client), expected, "RESTORE")
+        functions = rdb.payload_as_version(client("FUNCTION", "DUMP").encode("latin-1"), version)
+        client("FUNCTION", "FLUSH")
+        client("FUNCTION", "RESTORE", functions)
+        expect(client("FCALL", "answer", 0), 42, "FUNCTION RESTORE")
+
+
 @programs.with_reference("redis_8")
 @with_each_recording
 def test_redis_8_restores(recording, reference):
@@ -140,7 +178,8 @@ def test_refusals(directory):
     cut.write_bytes((VALKEY / "dump.rdb").read_bytes()[:9])
     text = refusal({"dump.rdb": cut})
     check("dump.rdb" in text and "byte 9" in text, f"file and offset: {text}")
-    expect_in(refusal({"dump.rdb": REDIS / "array.rdb"}), 'key "unsupported": an array')
+    expect_in(refusal({"dump.rdb": REDIS / "array.rdb"}),
+              'key "unsupported": an array: not supported by this version: on the source, delete')
     expect_in(refusal({"dump.rdb": REDIS / "dump.rdb"}, ["--raft-peer-protocol", "8"]), "remove raft-peer-protocol")
 
 

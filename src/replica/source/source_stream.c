@@ -88,6 +88,8 @@ static void take_other(struct source_stream *stream, const struct command *comma
                              "lua-replicate-commands yes there)");
     } else if (!is(name, "ping") && !is(name, "script")) { /* Redis 6.2 sends its script cache. */
         fail_command(stream, "the source sent a command that Hamok cannot apply");
+        buffer_append_bytes(&stream->error, BYTES(": on the source, stop using that command and "
+                                                  "delete its keys. Then repeat REPLICAOF"));
     }
 }
 

@@ -19,6 +19,7 @@
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/rdb/rdb_format.h"
+#include "storages/core/rdb/rdb_version.h"
 #include "storages/search/schema/schema_set.h"
 #include "storages/snapshot/rdb_read.h"
 
@@ -68,6 +69,8 @@ static bool verify_file(const struct dump_check *check) {
         [RDB_REMEDY_RELAX_VERSION] = ": to try it anyway, set rdb-version-check relaxed",
         [RDB_REMEDY_KEEP_MODULE] = "",
         [RDB_REMEDY_SAVE_AGAIN] = (": " RDB_SAVE_AGAIN_TEXT),
+        [RDB_REMEDY_DELETE_KEY] = (": " RDB_DELETE_KEY_TEXT),
+        [RDB_REMEDY_AVOID_OPCODE] = (": " RDB_AVOID_OPCODE_TEXT),
     };
     if (!feed_file(check)) {
         fprintf(stderr, "hamok-server: can't read %s: %s\n", check->name,
@@ -127,6 +130,11 @@ static void print_findings(const struct dump_check *check) {
            schemas_count(check->storages), statistics.missing_slots > 0 ? "yes" : "no");
     print_dump_users(check);
     print_dump_feeds(check);
+    if (statistics.unknown_version != 0)
+        fprintf(stderr,
+                "Warning: " RDB_UNKNOWN_VERSION_FORMAT
+                ". A running cluster restores it only with rdb-version-check relaxed.\n",
+                check->name, statistics.unknown_version);
 }
 
 static bool read_option(struct dump_check *check, const char *name, const char *value) {
@@ -148,15 +156,15 @@ int check_dump_main(int count, char **arguments) {
     uint64_t system_bytes = system_memory_read("").limit, data_bytes = memory_data_limit();
     struct dump_check check = {
         .name = arguments[0],
+        .is_relaxed = true,
         .host = {.lua_memory = LUA_MEMORY_MAX,
                  .process_bytes = system_bytes < data_bytes ? system_bytes : data_bytes}};
     bool is_valid = count % 2 == 1;
     for (int i = 1; is_valid && i < count; i += 2)
         is_valid = read_option(&check, arguments[i], arguments[i + 1]);
     if (!is_valid) {
-        fprintf(stderr,
-                "hamok-server: usage: hamok-server --check-dump FILE "
-                "[--rdb-version-check relaxed] [--memory-limit SIZE] [--lua-memory SIZE]\n");
+        fprintf(stderr, "hamok-server: usage: hamok-server --check-dump FILE "
+                        "[--rdb-version-check strict] [--memory-limit SIZE] [--lua-memory SIZE]\n");
         return 1;
     }
     uint64_t hash_seed;

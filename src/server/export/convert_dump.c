@@ -17,6 +17,7 @@
 #include "src/server/persistence/import.h"
 #include "storages/core/command/module_table.h"
 #include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_version.h"
 #include "storages/search/schema/schema_set.h"
 #include "storages/search/schema/word_list.h"
 #include "storages/snapshot/rdb_convert.h"
@@ -89,7 +90,7 @@ static bool parse(struct conversion *conversion, int count, char **arguments,
     buffer_append_format(error,
                          "usage: hamok-server " OPTION " IN OUT --for valkey|redis-7.0 "
                          "[--keep-modules json|bloom|search|timeseries|all] [--drop-modules] "
-                         "[--rdb-version-check relaxed]");
+                         "[--rdb-version-check strict]");
     return false;
 }
 
@@ -102,12 +103,14 @@ static bool fail_to_read(const struct conversion *conversion, struct buffer *err
 static const char *const remedies[] = {
     [RDB_REMEDY_NONE] = "",
     [RDB_REMEDY_DROP_MODULES] = ": add --drop-modules to leave it out",
-    [RDB_REMEDY_RELAX_VERSION] = ": add --rdb-version-check relaxed to try it anyway",
+    [RDB_REMEDY_RELAX_VERSION] = ": remove --rdb-version-check strict to try it anyway",
     [RDB_REMEDY_KEEP_MODULE] =
         (": add --keep-modules json, bloom, timeseries or all if the target has the "
          "module, or add --drop-modules to leave it out"),
     [RDB_REMEDY_SAVE_AGAIN] =
         (": " RDB_SAVE_AGAIN_TEXT "; or add --drop-modules to leave them out"),
+    [RDB_REMEDY_DELETE_KEY] = (": " RDB_DELETE_KEY_TEXT),
+    [RDB_REMEDY_AVOID_OPCODE] = (": " RDB_AVOID_OPCODE_TEXT),
 };
 
 /* Appends the output for the next piece of the input. */
@@ -236,6 +239,9 @@ static void print_result(const struct conversion *conversion) {
                 "Warning: %s is the backup of one shard, and lacks the keys of %u of the 16384 "
                 "slots: for all keys, convert the file of hamok-backup --merge.\n",
                 conversion->input, statistics.missing_slots);
+    if (statistics.unknown_version != 0)
+        fprintf(stderr, "Warning: " RDB_UNKNOWN_VERSION_FORMAT ".\n", conversion->input,
+                statistics.unknown_version);
     if (statistics.module_keys > 0)
         printf("Dropped %llu keys of modules.\n", (unsigned long long)statistics.module_keys);
     if (statistics.skipped_modules.text[0] != '\0')
@@ -252,7 +258,7 @@ static void print_result(const struct conversion *conversion) {
 }
 
 int convert_dump_main(int count, char **arguments) {
-    struct conversion conversion = {.fd = -1};
+    struct conversion conversion = {.is_relaxed = true, .fd = -1};
     struct buffer error = {0};
     bool is_done = parse(&conversion, count, arguments, &error) && run(&conversion, &error);
     if (is_done)

@@ -132,6 +132,8 @@ static const char *const remedies[] = {
                                 "--convert-dump with --keep-modules all and --drop-modules",
     [RDB_REMEDY_RELAX_VERSION] = "to try it anyway, set rdb-version-check relaxed",
     [RDB_REMEDY_SAVE_AGAIN] = RDB_SAVE_AGAIN_TEXT,
+    [RDB_REMEDY_DELETE_KEY] = RDB_DELETE_KEY_TEXT,
+    [RDB_REMEDY_AVOID_OPCODE] = RDB_AVOID_OPCODE_TEXT,
 };
 
 static bool fail_with_remedy(struct import *import, const char *name, const char *what,
@@ -284,6 +286,17 @@ static void log_skipped_modules(const struct import *import, const struct module
                  "Skipped the empty records of these modules in %s: %s", import->name, names->text);
 }
 
+/* The default, `strict`, applies only to a running cluster. */
+static bool tries_unknown_versions(const struct config *config) {
+    return CONFIG_IS_ON(config, RDB_VERSION_CHECK) || !CONFIG_IS_GIVEN(config, RDB_VERSION_CHECK);
+}
+
+static void warn_of_version(const struct import *import, unsigned unknown_version) {
+    if (unknown_version != 0)
+        log_line(&import->server->log, LOG_LEVEL_WARNING, RDB_UNKNOWN_VERSION_FORMAT, import->name,
+                 unknown_version);
+}
+
 static bool fail_in_dump(struct import *import) {
     const char *what = rdb_reader_error(import->reader);
     enum rdb_remedy remedy = rdb_reader_remedy(import->reader);
@@ -334,6 +347,7 @@ static bool finish_reading(struct import *import) {
                  (unsigned long long)statistics.keys_empty,
                  (unsigned long long)statistics.keys_expired);
     log_skipped_modules(import, &statistics.skipped_modules);
+    warn_of_version(import, statistics.unknown_version);
     if (statistics.missing_slots > 0)
         log_line(&import->server->log, LOG_LEVEL_WARNING,
                  "%s is the backup of one shard, and lacks the keys of %u of the 16384 slots: for "
@@ -391,6 +405,7 @@ static bool finish_log(struct import *import) {
              (unsigned long long)statistics.commands,
              (unsigned long long)((import->size + (1 << 20) - 1) >> 20));
     log_skipped_modules(import, &statistics.skipped_modules);
+    warn_of_version(import, statistics.unknown_version);
     if (statistics.failed_scripts > 0)
         log_line(&import->server->log, LOG_LEVEL_WARNING,
                  "%llu scripts in the AOF returned an error, as they may have done in Redis",
@@ -478,7 +493,7 @@ static bool read_log(struct import *import) {
         return false;
     }
     import->log_reader = aof_reader_create(import->storages, import->server->registry);
-    if (CONFIG_IS_ON(&import->server->config, RDB_VERSION_CHECK))
+    if (tries_unknown_versions(&import->server->config))
         aof_reader_relax_version_check(import->log_reader);
     return run(import, read_log_piece);
 }
@@ -516,7 +531,7 @@ bool import_read(struct server *server, struct buffer *error) {
                                    .mode = RDB_IMPORT,
                                    .keeps_configuration = true,
                                    .keeps_shards = claim_directives_are_given(&server->config),
-                                   .is_relaxed = CONFIG_IS_ON(&server->config, RDB_VERSION_CHECK),
+                                   .is_relaxed = tries_unknown_versions(&server->config),
                                    .bytes_total = import->size});
     log_line(&server->log, LOG_LEVEL_NOTICE,
              "Importing %s as the initial data of this node: %llu MiB to read", import->name,

@@ -111,6 +111,7 @@ enum storages_level {
     LEVEL_OF_JOIN_RECEIPTS = 24,   /* a joining node reports its admission to all that it asked */
     LEVEL_OF_RESTORE = 24,         /* RAFT RESTORE; no reads after a broken full sync */
     LEVEL_OF_VALKEY_FIELDS = 24,   /* a source's field commands may have Valkey's lax syntax */
+    LEVEL_OF_NEWER_DUMPS = 24,     /* RDB 15 and 81; remedies for the unknown types of a source */
     LEVEL_OF_PACKED_SETS = 24,     /* the growth allows for the surplus of small sets */
     LEVEL_OF_SPARE_ROOM = 24,      /* edited strings count in size classes; holes follow the room */
     LEVEL_NEWEST = LEVEL_OF_SCRIPT_USES,

@@ -21,11 +21,16 @@ void dump_seal(struct buffer *dump) {
     buffer_append_u64(dump, sum_of(buffer_bytes(dump)));
 }
 
+unsigned dump_version(struct bytes dump) {
+    if (dump.size < VERSION_SIZE + SUM_SIZE) return 0;
+    return load_u16(dump.data + dump.size - VERSION_SIZE - SUM_SIZE);
+}
+
 bool dump_open(struct bytes *dump, struct rdb_source *source) {
     if (dump->size < VERSION_SIZE + SUM_SIZE) return false;
     size_t size = dump->size - VERSION_SIZE - SUM_SIZE;
     const char *end = dump->data + size;
-    source->version = load_u16(end);
+    source->version = dump_version(*dump);
     bool good = rdb_source_is_supported(*source) &&
                 load_u64(end + VERSION_SIZE) == sum_of(bytes_of(dump->data, size + VERSION_SIZE));
     *dump = bytes_of(dump->data, size);

@@ -6,8 +6,13 @@
 #include "storages/core/rdb/rdb_version.h"
 #include "storages/core/scripts/libraries.h"
 
+#define REPLY_PAYLOAD_VERSION "ERR DUMP payload version or checksum are wrong"
+#define REPLY_BAD_PAYLOAD "ERR Bad data format"
+
 /* Puts version and checksum behind what is there. The version is the lowest that has its type. */
 void dump_seal(struct buffer *dump);
+/* The version of a sealed payload, or 0 if it is too short. */
+unsigned dump_version(struct bytes dump);
 /* Takes them off and sets source->version. False if the checksum is wrong, or the version is not
  * supported at source->level. */
 bool dump_open(struct bytes *dump, struct rdb_source *source) MUST_USE;

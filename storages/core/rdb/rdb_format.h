@@ -19,6 +19,7 @@
 #pragma once
 
 enum rdb_opcode {
+    RDB_OPCODE_MIN = 128,   /* New types are numbered upwards, and new opcodes downwards. */
     RDB_KEY_METADATA = 243, /* Redis: module data for the next key. Valkey: a slot import */
     RDB_SLOT = 244,         /* number, keys, keys with a deadline: of a Redis Cluster's slot, 7.4 */
     RDB_FUNCTION_LIBRARY = 245,
@@ -97,8 +98,10 @@ enum {
     RDB_VERSION_FIELD_EXPIRY = 12, /* Redis 7.4 to 8.4 */
     RDB_VERSION_IDMP = 13,         /* Redis 8.6 */
     RDB_VERSION_NACK = 14,         /* Redis 8.8 */
-    RDB_VERSION_NEWEST = RDB_VERSION_NACK,
-    RDB_VERSION_VALKEY = 80, /* Valkey 9 */
+    RDB_VERSION_NEWEST = 15,       /* Redis 8.10: adds hash templates, which we do not read */
+    RDB_VERSION_VALKEY = 80,       /* Valkey 9.0 and 9.1 */
+    /* Valkey 9.2: adds a type, which we do not read */
+    RDB_VERSION_VALKEY_NEWEST = 81,
     RDB_VERSION_WITH_CRC = 5,
     RDB_HEADER_SIZE = 9,
     RDB_CRC_SIZE = 8,

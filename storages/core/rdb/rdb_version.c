@@ -10,8 +10,14 @@ bool rdb_source_is_valkey(struct rdb_source source) {
 
 bool rdb_source_is_supported(struct rdb_source source) {
     if (source.level < LEVEL_OF_REDIS_8) return source.version <= RDB_VERSION_FIELD_EXPIRY;
-    return source.is_relaxed || source.version <= RDB_VERSION_NEWEST ||
-           source.version == RDB_VERSION_VALKEY;
+    if (source.is_relaxed) return true;
+    if (source.level >= LEVEL_OF_NEWER_DUMPS) return !rdb_version_is_unknown(source.version);
+    return source.version <= RDB_VERSION_NACK || source.version == RDB_VERSION_VALKEY;
+}
+
+bool rdb_version_is_unknown(unsigned version) {
+    return version >
+           (version < RDB_VERSION_VALKEY ? RDB_VERSION_NEWEST : RDB_VERSION_VALKEY_NEWEST);
 }
 
 unsigned rdb_version_of_type(uint8_t type) {

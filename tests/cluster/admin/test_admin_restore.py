@@ -12,7 +12,7 @@ import time
 
 import pytest
 
-from harness import build, nodes, scope, web
+from harness import build, nodes, rdb, scope, web
 from harness.admin import PROGRAM, Admin, SetUp
 from harness.checks import check, expect
 from harness.connection import Connection
@@ -264,3 +264,14 @@ def test_undo_on_a_setup():
         mount("-t", "tmpfs", "tmpfs", path)
         pathlib.Path(path, "node").write_text("cluster 0123\n", encoding="utf-8")
     expect_run(setup.run("restore", "--until", "17"), 1, ".example hamok restore --until 17 --stdout | hamok restore -")
+
+
+def test_newer_versions(node, directory):
+    admin, path = Admin.of([node]), directory / "newer.rdb"
+    data = dump_of_redis("redis.call('set', 'new', 1)").read_bytes()
+    path.write_bytes(rdb.file_as_version(data, 16))
+    expect_run(admin.run("restore", path, "--yes"), 1, "set rdb-version-check relaxed")
+    expect(node.do("KEYS", "*"), ["old"], "the keys after a refusal")
+    path.write_bytes(rdb.file_as_version(data, 15))
+    expect_run(admin.run("restore", path, "--yes"), 0, "has 1 keys")
+    expect(node.do("KEYS", "*"), ["new"], "the restored keys")

@@ -5,7 +5,7 @@ import struct
 
 import pytest
 
-from harness import build, nodes
+from harness import build, nodes, rdb
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
@@ -176,25 +176,13 @@ def test_moderate_scripts(client, members):
     check_replay(members)
 
 
-def crc64(data):
-    table = []
-    for value in range(256):
-        for _ in range(8):
-            value = value >> 1 ^ (0x95AC9329AC4BC9B5 if value & 1 else 0)
-        table.append(value)
-    crc = 0
-    for byte in data:
-        crc = table[(crc ^ byte) & 0xFF] ^ crc >> 8
-    return crc
-
-
 def compressed_dump(size, opcode=b"\x00"):
     """A string of about `size` equal bytes. Three bytes of LZF repeat the last one 264 times."""
     repeats = size // 264
     packed = b"\x00x" + b"\xe0\xff\x00" * repeats
     body = (opcode + b"\xc3\x80" + struct.pack(">I", len(packed)) + b"\x80"
             + struct.pack(">I", 1 + 264 * repeats) + packed + b"\x0a\x00")
-    return body + struct.pack("<Q", crc64(body))
+    return rdb.with_checksum(body)
 
 
 HUGE_DUMP, HUGE_LIBRARY = compressed_dump(510 * MB), compressed_dump(200 * MB, b"\xf5")

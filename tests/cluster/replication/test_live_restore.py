@@ -249,9 +249,11 @@ def test_check_dump(directory):
     for content, error in ((data[:-9], b"truncated"), (data[:-1] + bytes([data[-1] ^ 1]), b"checksum"),
                            (b"", b"truncated"), (b"REDIS0019", b"rdb-version-check")):
         path.write_bytes(content)
-        done = tool("--check-dump", path)
+        done = tool("--check-dump", path, "--rdb-version-check", "strict")
         check(done.returncode == 1 and error in done.stderr and not done.stdout, f"a bad file: {done}")
     path.write_bytes(b"REDIS0019\xfc\1\0\0\0\0\0\0\0\0\1k\1v\xff" + bytes(8))
-    check(b"expired_keys: 1" in tool("--check-dump", path, "--rdb-version-check", "relaxed").stdout, "a newer format")
+    for options in [], ["--rdb-version-check", "relaxed"]:
+        done = tool("--check-dump", path, *options)
+        check(b"expired_keys: 1" in done.stdout and b"uses RDB version 19" in done.stderr, f"a newer format: {done}")
     for arguments, error in (([], b"usage"), ([directory], b"can't read"), ([path, "--for"], b"usage")):
         check(error in tool("--check-dump", *arguments).stderr, f"the arguments {arguments}")

@@ -13,21 +13,25 @@ import pytest
 from harness import build, module_values as values, nodes, scope
 from harness.checks import check, expect
 from harness.connection import Connection
+from harness.rdb import file_as_version, with_checksum
 from harness.replicas import await_log
 from harness.waits import await_fact
+from migration import contents, servers
 
 PAGE = "docs/start/migrate-from-redis.md"
 RECORDINGS = build.TESTS / "data" / "search"
 RELAXED = ["--rdb-version-check", "relaxed"]
+STRICT = ["--rdb-version-check", "strict"]
+WARNING = "uses RDB version 16, which is newer than Hamok knows"
 # As Redis with RediSearch 2.2 writes them if there is no index: one without values, and one with a count of 0.
 EMPTY_RECORDS = bytes.fromhex("f7 81b1c76dca97b4d001 0201 00" "f7 817edfe29dd7b1d012 0201 0200 00")
 INDEX = bytes.fromhex("f7 817edfe29dd7b1d012 0201 0201 0503696478 00")
 JSON_KEY = b"\x07\x04doc\n" + bytes.fromhex("8145e25238df912c03") + b"\x05\x02{}\x00"
 PLAIN_KEY = b"\x00\x03key\x05value"
 VALUE = b"$5\r\nvalue\r\n"
-# Payloads in RDB version 15, with their checksums: the string "v", and an empty FUNCTION DUMP.
-NEWER_PAYLOAD = b"\x00\x01v\x0f\x00" + bytes.fromhex("8a8cabbeb7947736")
-NO_FUNCTIONS = b"\x0f\x00" + bytes.fromhex("461f394ca1d35f22")
+# Payloads in RDB version 16: the string "v", and an empty FUNCTION DUMP.
+NEWER_PAYLOAD = with_checksum(b"\x00\x01v\x10\x00")
+NO_FUNCTIONS = with_checksum(b"\x10\x00")
 
 
 def rdb(*parts, magic=b"REDIS0010"):
@@ -36,7 +40,10 @@ def rdb(*parts, magic=b"REDIS0010"):
 
 STACK = rdb(EMPTY_RECORDS, PLAIN_KEY, EMPTY_RECORDS)
 WITH_DATA = rdb(EMPTY_RECORDS, INDEX, b"\xfe\x02", JSON_KEY, b"\xfe\x00", PLAIN_KEY)
-NEWER = rdb(PLAIN_KEY, magic=b"REDIS0015")
+NEWER = rdb(PLAIN_KEY, magic=b"REDIS0016")
+UNKNOWN = [(rdb(PLAIN_KEY, b"\x1e\x04user\x00", magic=b"REDIS0015"),
+            'key "user": a key of unknown type 30: on the source, delete'),
+           (rdb(b"\xf0", PLAIN_KEY, magic=b"REDIS0016"), "unknown opcode 240: on the source, stop using")]
 
 
 def as_dump(data):
@@ -79,21 +86,41 @@ def test_imports(form):
         await_key(node, "empty records")
         check(": scdtype00, ft_index0\n" in node.log(), f"the log names each module once: {node.log()}")
     expect_refusal(form(WITH_DATA), ["ft_index0", "--drop-modules"])
-    expect_refusal(form(NEWER), ["RDB version 15", "rdb-version-check relaxed"])
-    expect_refusal(form(rdb(b"\x40", magic=b"REDIS0015")), ["unknown type 64"], *RELAXED)
+    expect_refusal(form(NEWER), ["RDB version 16", "rdb-version-check relaxed"], *STRICT)
     with started(form(NEWER), *RELAXED) as node:
         await_key(node, "a newer version")
+        check(WARNING in node.log(), node.log())
+
+
+@pytest.mark.parametrize(("data", "text"), UNKNOWN, ids=["type", "opcode"])
+def test_unknown_data(data, text):
+    for form in as_dump, as_aof:
+        expect_refusal(form(data), [text])
+    printed, output = convert(data)
+    check(text in printed and output is None, printed)
+    checked = subprocess.run([build.SERVER, "--check-dump", "/dev/stdin"], input=data, capture_output=True, check=False)
+    check(checked.returncode == 1 and text in checked.stderr.decode(), f"{checked}")
+    with started({}, *Source(data).directive, *RELAXED) as node:
+        await_log(node, text)
+        check(node.ask("GET key").startswith(b"-LOADING"), "no part of the file is served")
+    with started({}, *RELAXED) as node:
+        nodes.await_ok(node, "SET key old")
+        client = Connection(node)
+        reply = client.do("RAFT", "RESTORE", "DATA", client.do("RAFT", "RESTORE", "BEGIN", len(data)), 0, data)
+        check(text in reply, reply)
 
 
 def test_payloads():
     words = [b"RESTORE", b"other", b"0", NEWER_PAYLOAD]
     command = b"*4\r\n" + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
     files = {"appendonly.aof": rdb(PLAIN_KEY) + command}
-    expect_refusal(files, ["DUMP payload version"])
-    with started(files, *RELAXED) as node:
+    expect_refusal(files, ["DUMP payload version"], *STRICT)
+    with started(files) as node:
         await_key(node, "a newer payload")
+        check(WARNING in node.log(), node.log())
         expect(node.ask("GET other"), b"$1\r\nv\r\n", "the restored key")
         restore = 'FUNCTION RESTORE "%s"' % "".join(f"\\x{byte:02x}" for byte in NO_FUNCTIONS)
+        nodes.await_ok(node, "CONFIG SET rdb-version-check relaxed")
         nodes.await_ok(node, restore)
         nodes.await_ok(node, "CONFIG SET rdb-version-check strict")
         check(b"payload version" in node.ask(restore), "FUNCTION RESTORE follows the setting")
@@ -143,8 +170,20 @@ def test_full_syncs():
         nodes.await_ok(node, "CONFIG SET rdb-version-check relaxed")
         nodes.await_ok(node, "REPLICAOF " + " ".join(source.directive[1:]))
         await_key(node, "a repeated full sync of a newer version")
-    with started(as_dump(rdb(magic=b"REDIS0015")), *source.directive, *RELAXED) as node:
+    with started(as_dump(rdb(magic=b"REDIS0016")), *source.directive, *RELAXED) as node:
         await_key(node, "the setting applies to the first full sync of a former replica")
+
+
+@pytest.mark.parametrize(("server", "version"), [("redis-8.8", 15), ("valkey-9.1", 81)])
+def test_full_sync_of_a_newer_server(server, version):
+    recording = servers.RECORDINGS / server
+    source = Source(file_as_version((recording / "dump.rdb").read_bytes(), version))
+    with started({}, *source.directive, "--redis-compatibility", "8") as node:
+        await_fact(lambda: b"source_state:streaming" in node.ask("INFO replication"), "the full sync ends")
+        sides = contents.read(contents.Client(node.address)), contents.load(recording / "dump.json")
+        expect(contents.differences(*map(contents.without_idempotence, sides)), [], "the differences")
+    with started({}, *source.directive, "--raft-peer-protocol", "23") as node:
+        await_log(node, f"RDB version {version} of")
 
 
 def test_indexes():
@@ -224,9 +263,12 @@ def test_conversions():
                'Dropped a key of the module ReJSON-RL in database 2: "doc\\n"\n')
     expect(convert(WITH_DATA, "--drop-modules"),
            (dropped + wrote + "Dropped 1 keys of modules.\n" + skipped, plain), "--drop-modules")
-    expect(convert(NEWER, *RELAXED), (wrote, plain), "a newer version")
-    for data, options, text in ((WITH_DATA, [], "add --drop-modules"), (NEWER, [], "add --rdb-version-check relaxed"),
-                                (NEWER, ["--rdb-version-check", "strict"], PAGE), (STACK, RELAXED[:1], "usage"),
+    expect(convert(file_as_version(NEWER, 15), *STRICT), (wrote, plain), "the newest known version")
+    for options in [], RELAXED:
+        printed, output = convert(NEWER, *options)
+        check(WARNING in printed and wrote in printed and output == plain, f"a newer version: {printed}")
+    for data, options, text in ((WITH_DATA, [], "add --drop-modules"), (NEWER, STRICT, "remove --rdb-version-check"),
+                                (NEWER, STRICT, PAGE), (STACK, RELAXED[:1], "usage"),
                                 (STACK, ["--rdb-version-check", "no"], "usage"), (STACK, ["--drop"], "usage")):
         printed, output = convert(data, *options)
         check(text in printed and output is None, f"{options}: {printed}")

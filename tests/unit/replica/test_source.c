@@ -17,6 +17,8 @@
 #define MARK "0123456789012345678901234567890123456789"
 #define FULL_RESYNC SOURCE_BOX_GREETING "+FULLRESYNC " SOURCE_BOX_ID " 100\r\n"
 #define ONE_KEY_RDB "REDIS0009\0\1k\1v\xff\0\0\0\0\0\0\0\0"
+#define RESTORE_UNKNOWN_TYPE                                                                       \
+    "RESTORE new 0 \"\\x1d\\x0a\\x00\\x85\\xb2\\x8d\\x54\\x6f\\x8f\\x35\\x13\""
 #define READ_ONLY "-" REPLY_READ_ONLY "\r\n"
 #define RECEIVE(literal) source_box_receive(&box, SOURCE_REPLICATION, BYTES(literal))
 #define EXPECT(command, reply) cr_expect_str_eq(source_box_ask(&box, command), reply)
@@ -350,7 +352,7 @@ Test(source, stops_at_what_it_cannot_apply) {
     static const struct {
         const char *stream, *error;
     } cases[] = {
-        {"ARSET array 0 1", "cannot apply: ARSET array"},
+        {"ARSET array 0 1", "cannot apply: ARSET array: on the source, stop using that command"},
         {"MULTI\r\nINCR after\r\nVADD v\r\nEXEC", "cannot apply: VADD v"},
         {"GET k", "cannot apply: GET k"},
         {"RAFT EVICT x", "cannot apply: RAFT EVICT"},
@@ -364,6 +366,8 @@ Test(source, stops_at_what_it_cannot_apply) {
         {"MULTI\r\nMULTI", "cannot apply: MULTI"},
         {"*1\r\n$99999999999", "malformed"},
         {"LPUSH k 1", "failed: lpush k: WRONGTYPE"},
+        {RESTORE_UNKNOWN_TYPE, "new: ERR Bad data format: delete that key on the source"},
+        {"RESTORE new 0 x", "are wrong: to try it anyway, set rdb-version-check relaxed"},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         char stream[200];
@@ -378,6 +382,15 @@ Test(source, stops_at_what_it_cannot_apply) {
     EXPECT("RAFT REPLICAOF redis 6379", "+OK\r\n");
     RECEIVE(SOURCE_BOX_GREETING);
     cr_expect(has_sent("PSYNC\r\n$1\r\n?\r\n"));
+}
+
+Test(source, names_no_remedy_for_a_payload_at_level_23) {
+    source_box_clear(&box);
+    source_box_begin_at_level(&box, LEVEL_OF_NEWER_DUMPS - 1);
+    synchronize();
+    RECEIVE(RESTORE_UNKNOWN_TYPE "\r\n");
+    cr_expect_str_eq(state()->error,
+                     "the source's command failed: restore new: ERR Bad data format");
 }
 
 Test(source, keeps_its_copy_if_the_source_restarts_empty) {

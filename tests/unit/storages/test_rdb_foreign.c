@@ -131,13 +131,13 @@ Test(rdb_versions, a_newer_file_loads_if_relaxed_and_all_is_known) {
         enum rdb_remedy remedy;
         enum error relaxed;
     } cases[] = {
-        {"'REDIS0015'" KEY END, RDB_REMEDY_RELAX_VERSION, ERROR_NONE},
+        {"'REDIS0016'" KEY END, RDB_REMEDY_RELAX_VERSION, ERROR_NONE},
         {"'REDIS0079' 16 \"k\" 01 00 \"f\" \"v\"" END, RDB_REMEDY_RELAX_VERSION, ERROR_NONE},
-        {"'VALKEY081' 16 \"k\" 01 \"f\" \"v\" ff ff ff ff ff ff ff ff" END,
+        {"'VALKEY082' 16 \"k\" 01 \"f\" \"v\" ff ff ff ff ff ff ff ff" END,
          RDB_REMEDY_RELAX_VERSION, ERROR_NONE},
-        {"'REDIS0015'" KEY "1d \"n\"" END, RDB_REMEDY_RELAX_VERSION, ERROR_MALFORMED},
-        {"'REDIS0015' f2" KEY END, RDB_REMEDY_RELAX_VERSION, ERROR_MALFORMED},
-        {"'VALKEY081' 18 \"k\"" END, RDB_REMEDY_RELAX_VERSION, ERROR_MALFORMED},
+        {"'REDIS0016'" KEY "1d \"n\"" END, RDB_REMEDY_RELAX_VERSION, ERROR_MALFORMED},
+        {"'REDIS0016' f2" KEY END, RDB_REMEDY_RELAX_VERSION, ERROR_MALFORMED},
+        {"'VALKEY082' 18 \"k\"" END, RDB_REMEDY_RELAX_VERSION, ERROR_MALFORMED},
         {"'REDIS0081'" END, RDB_REMEDY_NONE, ERROR_VERSION},
         {"'VALKEY015'" END, RDB_REMEDY_NONE, ERROR_VERSION},
         {"'REDIS0000'" END, RDB_REMEDY_NONE, ERROR_VERSION},
@@ -149,6 +149,47 @@ Test(rdb_versions, a_newer_file_loads_if_relaxed_and_all_is_known) {
         struct outcome relaxed =
             read_text(cases[i].file, (struct rdb_read_options){.is_relaxed = true});
         cr_expect_eq(relaxed.error, cases[i].relaxed, "%s: %s", cases[i].file, relaxed.text);
-        if (relaxed.error == ERROR_NONE) cr_expect_eq(relaxed.statistics.keys, 1);
+        if (relaxed.error != ERROR_NONE) continue;
+        cr_expect_eq(relaxed.statistics.keys, 1);
+        cr_expect_neq(relaxed.statistics.unknown_version, 0);
+    }
+}
+
+/* The texts of level 23 are in the replicated state of released logs. */
+Test(rdb_versions, level_24_reads_newer_versions_and_explains_unknown_data) {
+    static const struct {
+        const char *file, *before, *after;
+        enum rdb_remedy remedy;
+    } cases[] = {
+        {"'REDIS0015'" KEY END,
+         "byte 0: RDB version 15 of Redis is not supported: this version reads the files of Redis "
+         "up to 8.8 (RDB 1 to 14) and of Valkey up to 9 (RDB 80)",
+         "", RDB_REMEDY_NONE},
+        {"'VALKEY081'" KEY END,
+         "byte 0: RDB version 81 of Valkey is not supported: this version reads the files of Redis "
+         "up to 8.8 (RDB 1 to 14) and of Valkey up to 9 (RDB 80)",
+         "", RDB_REMEDY_NONE},
+        {"'REDIS0014' 1e \"name\"" END, "byte 10: a key of unknown type 30",
+         "byte 10, key \"name\": a key of unknown type 30", RDB_REMEDY_DELETE_KEY},
+        {"'VALKEY080' 17 c0 07" END, "byte 10: a key of unknown type 23",
+         "byte 10, key \"7\": a key of unknown type 23", RDB_REMEDY_DELETE_KEY},
+        {"'REDIS0014' 1e" END, "byte 10: a key of unknown type 30",
+         "byte 10: a key of unknown type 30", RDB_REMEDY_NONE},
+        {"'REDIS0014'" KEY "f2" END, "byte 15: a key of unknown type 242",
+         "byte 15: unknown opcode 242", RDB_REMEDY_AVOID_OPCODE},
+        {"'REDIS0014' 1c \"a\"" END, "byte 12, key \"a\": an array: not supported by this version",
+         "byte 12, key \"a\": an array: not supported by this version", RDB_REMEDY_DELETE_KEY},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct outcome before =
+            read_text(cases[i].file, (struct rdb_read_options){.level = LEVEL_OF_NEWER_DUMPS - 1});
+        cr_expect_str_eq(before.text, cases[i].before, "%s", before.text);
+        cr_expect_eq(before.remedy,
+                     cases[i].after[0] == '\0' ? RDB_REMEDY_RELAX_VERSION : RDB_REMEDY_NONE);
+        struct outcome after =
+            read_text(cases[i].file, (struct rdb_read_options){.level = LEVEL_OF_NEWER_DUMPS});
+        cr_expect_str_eq(after.text, cases[i].after, "%s", after.text);
+        cr_expect_eq(after.remedy, cases[i].remedy, "%s", cases[i].file);
+        cr_expect_eq(after.statistics.unknown_version, 0);
     }
 }

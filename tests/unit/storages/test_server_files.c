@@ -175,8 +175,8 @@ Test(server_files, the_magic_decides_what_a_number_means) {
         {"'VALKEY080' 16 01 'k' 01 01 'f' 01 'v'" YEAR_2100 NO_SUM, "", true},
         {"'REDIS0014' f3 01", "byte 10: module data attached to the next key", false},
         {"'VALKEY080' f3 01", "byte 10: an unfinished slot import", false},
-        {"'VALKEY080' 1a 01 'k'", "byte 10: a key of unknown type 26", false},
-        {"'VALKEY080' 1c 01 'k'", "byte 10: a key of unknown type 28", false},
+        {"'VALKEY080' 1a 01 'k'", "byte 10, key \"k\": a key of unknown type 26", false},
+        {"'VALKEY080' 1c 01 'k'", "byte 10, key \"k\": a key of unknown type 28", false},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct buffer file = {0};
@@ -238,6 +238,28 @@ Test(server_files, restore_takes_unknown_versions_if_relaxed) {
     cr_expect_str_eq(restore(fixture, "00 01 'v' 0f 00"), "+OK");
     cr_expect_str_eq(restore(fixture, "16 01 01 'f' 01 'v'" YEAR_2100 "51 00"), "+OK");
     cr_expect_str_eq(restore(fixture, "1d 01 'v' 0f 00"), "-ERR Bad data format");
+    fixture_destroy(fixture);
+}
+
+Test(server_files, restore_takes_versions_15_and_81_from_level_24_on) {
+    static const char version[] = "-ERR DUMP payload version or checksum are wrong";
+    static const struct {
+        const char *payload, *reply;
+    } cases[] = {
+        {"00 01 'v' 0f 00", "+OK"},
+        {"16 01 01 'f' 01 'v'" YEAR_2100 "51 00", "+OK"},
+        {"1d 01 'v' 0f 00", "-ERR Bad data format"},
+        {"00 01 'v' 10 00", version},
+        {"00 01 'v' 52 00", version},
+    };
+    struct fixture *fixture = fixture_create();
+    fixture_format(fixture, "%%level %d", LEVEL_OF_NEWER_DUMPS - 1);
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        cr_expect_str_eq(restore(fixture, cases[i].payload), version, "%s", cases[i].payload);
+    fixture_format(fixture, "%%level %d", LEVEL_OF_NEWER_DUMPS);
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        cr_expect_str_eq(restore(fixture, cases[i].payload), cases[i].reply, "%s",
+                         cases[i].payload);
     fixture_destroy(fixture);
 }
 

@@ -42,6 +42,7 @@
 #include "storages/t_digest/t_digest.h"
 #include "storages/time_series/series.h"
 #include "storages/top_k/top_k.h"
+#include "storages/vector_set/vector_set.h"
 
 static const struct storages_type types[] = {
     [ITEM_RECORD] = {NULL, &record_codec},
@@ -58,6 +59,7 @@ static const struct storages_type types[] = {
     [ITEM_TOP_K] = {&top_k_class, &top_k_codec},
     [ITEM_T_DIGEST] = {&t_digest_class, &t_digest_codec},
     [ITEM_TIME_SERIES] = {&series_class, &series_codec},
+    [ITEM_VECTOR_SET] = {&vector_set_class, &vector_set_codec},
 };
 _Static_assert(COUNT_OF(types) - 1 <= ITEM_TYPE_MAX, "an item cannot hold so many types");
 
@@ -121,6 +123,7 @@ static const struct command_family *const families[] = {
     &explain_family,
     &profile_family,
     &document_family,
+    &vector_set_family,
     &user_family, /* after its container */
     &edit_family,
     &populate_family,

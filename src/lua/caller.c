@@ -610,6 +610,7 @@ static void run_command(struct caller *caller, struct command_call *call) {
     call->client = outer->client;
     call->user = outer->user;
     call->only_reads = outer->only_reads;
+    call->is_node_local = outer->is_node_local;
     call->in_group = true; /* the atomic unit is the program's */
     call->in_script = true;
     call->is_imported = outer->is_imported;

@@ -24,6 +24,14 @@ static inline struct bytes score_member_bytes(const struct score_member *member)
     return (struct bytes){member->data, member->size};
 }
 
+/* A score that orders members by their bytes, so that most comparisons read no member. */
+static inline double score_of_first_bytes(struct bytes member) {
+    uint64_t number = 0;
+    for (size_t i = 0; i < 6; i++)
+        number = number << 8 | (i < member.size ? (uint8_t)member.data[i] : 0);
+    return (double)number;
+}
+
 /* A cut through the order: some entries are before it, the others behind. By score or member bytes
  * alone (ZRANGEBYSCORE, ZRANGEBYLEX: then all scores should be equal), or by both. Entries that
  * equal the bound are behind it, unless `after`. */

@@ -42,14 +42,6 @@ static struct bytes entry_key(const void *entry) {
     return suggestion_text(entry);
 }
 
-/* The tree's score is the first bytes as a number, so most comparisons read no entry. */
-static double tree_score(struct bytes key) {
-    uint64_t number = 0;
-    for (size_t i = 0; i < 6; i++)
-        number = number << 8 | (i < key.size ? (uint8_t)key.data[i] : 0);
-    return (double)number;
-}
-
 static struct suggestion *entry_create(struct bytes text, float score, struct bytes payload) {
     struct buffer key = {0};
     uint32_t characters = letter_case_fold(text, &key);
@@ -60,7 +52,7 @@ static struct suggestion *entry_create(struct bytes text, float score, struct by
                                                       key.size + 1 + payload.size + 1);
     *entry = (struct suggestion){score, characters, (uint32_t)text.size, (uint32_t)payload.size};
     struct score_member *member = member_of(entry);
-    member->score = tree_score(buffer_bytes(&key));
+    member->score = score_of_first_bytes(buffer_bytes(&key));
     member->size = (uint32_t)key.size;
     memcpy(member->data, key.data, key.size);
     if (payload.size > 0) memcpy(member->data + key.size + 1, payload.data, payload.size);
@@ -126,7 +118,7 @@ uint64_t suggestions_most_overhead(struct bytes text) {
 
 uint32_t suggestions_rank(const struct suggestions *suggestions, struct bytes folded) {
     struct score_bound bound = {
-        .by = SCORE_BOUND_ENTRY, .score = tree_score(folded), .member = folded};
+        .by = SCORE_BOUND_ENTRY, .score = score_of_first_bytes(folded), .member = folded};
     return score_tree_count_before(suggestions->tree, &bound);
 }
 

@@ -153,6 +153,7 @@ RUN_INLINE MUST_USE enum run_check run_begin(struct replica *replica, enum run_c
         call->origin = replica->proposer.origin;
         call->only_reads = request->command->place == COMMAND_LOG;
         call->scans = replica->scans;
+        call->is_node_local = true;
         if (context == RUN_READ && call->only_reads)
             call->restrictions = replica_restrictions(replica);
     }

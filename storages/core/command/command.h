@@ -155,6 +155,7 @@ struct command_call {
                                   key that a READ met (SAFETY 3); the caller sets it to 0 before */
     uint32_t letters;          /* out: how many the outbox has by what was read or missed */
     struct scan_memory *scans; /* of a READ outside the log, or NULL */
+    bool is_node_local;        /* only this node runs it, so its result may differ between nodes */
     bool notes_reads;          /* letters are to say which keys its client was shown */
     /* Out, SESSION, and LOCAL where the row `waits`: this row runs instead, through the log, with
      * these arguments; the array is the callee's and has to last until its next call. */
@@ -226,8 +227,8 @@ struct command {
      * 1-99, keys 100-199, maps 200-299, queues 300-399, sets 400-499, sorted sets 500-599, emitter
      * 600-649, COMMAND 650-669, RAFT 670-689, connection, server and session 700-899, streams
      * 900-999, JSON 1000-1049, filters and sketches 1050-1099, search 1100-1149, top-k and t-digest
-     * 1150-1179, time series 1180-1199. The ids from 1200 on are free: a new type takes a multiple
-     * of 50 of them. */
+     * 1150-1179, time series 1180-1199, vector sets 1200-1249. The ids from 1250 on are free: a new
+     * type takes a multiple of 50 of them. */
     uint16_t id;
     const char *name;      /* lower case; subcommands "client|list" */
     command_function *run; /* NULL: a container, which only the rows of its subcommands run */

@@ -114,5 +114,6 @@ enum storages_level {
     LEVEL_OF_NEWER_DUMPS = 24,     /* RDB 15 and 81; remedies for the unknown types of a source */
     LEVEL_OF_PACKED_SETS = 24,     /* the growth allows for the surplus of small sets */
     LEVEL_OF_SPARE_ROOM = 24,      /* edited strings count in size classes; holes follow the room */
+    LEVEL_OF_VECTOR_SETS = 24,     /* the module vectorset */
     LEVEL_NEWEST = LEVEL_OF_SCRIPT_USES,
 };

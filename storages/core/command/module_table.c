@@ -23,6 +23,7 @@ static const struct module_row rows[] = {
      "timeseries",
      80800,
      {"redistimeseries"}},
+    {MODULE_VECTOR_SETS, LEVEL_OF_VECTOR_SETS, "vectorset", "vectorset", 1, {"vset"}},
 };
 
 const struct module_row *module_row_at(uint32_t index) {

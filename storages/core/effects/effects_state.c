@@ -30,6 +30,7 @@ const char *effects_need_text(enum effects_need need) {
         [EFFECTS_NEED_SEARCH] =
             "search indexes or suggestions, which need the query engine of Redis 8",
         [EFFECTS_NEED_TIME_SERIES] = "time series, which need the module RedisTimeSeries",
+        [EFFECTS_NEED_VECTOR_SETS] = "vector sets, which need Redis 8",
     };
     return texts[need];
 }

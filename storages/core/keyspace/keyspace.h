@@ -50,6 +50,7 @@ enum item_type {
     ITEM_TOP_K,       /* "TopK-TYPE" */
     ITEM_T_DIGEST,    /* "TDIS-TYPE" */
     ITEM_TIME_SERIES, /* "TSDB-TYPE" */
+    ITEM_VECTOR_SET,  /* "vectorset" */
 };
 enum { ITEM_TYPE_MAX = UINT8_MAX }; /* command.blocks_on holds a type in one byte */
 

@@ -143,6 +143,7 @@ void storages_destroy(struct storages *storages) {
     if (storages == NULL) return;
     storages_drop_source_reader(storages);
     storages_discard_indexes(storages);
+    ring_leave(&storages->busy_graphs); /* Its values may be another state's garbage. */
     if (storages->view != NULL) storages->view_hooks->lose(storages->view);
     for (unsigned db = 0; db < storages->databases_allocated; db++) {
         struct database *database = &storages->databases[db];

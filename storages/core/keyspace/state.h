@@ -19,6 +19,7 @@
 #include "storages/core/structures/pause.h"
 #include "storages/core/structures/renamed_commands.h"
 #include "storages/core/structures/restore_state.h"
+#include "storages/core/structures/ring.h"
 #include "storages/core/structures/settings.h"
 #include "storages/core/structures/watch_ring.h"
 #include "storages/core/structures/work_counter.h"
@@ -135,6 +136,7 @@ struct storages {
     /* Node-local: the contents of those indexes, or NULL, and the function that frees them. */
     struct search_indexes *indexes;
     void (*destroy_indexes)(struct search_indexes *indexes);
+    struct ring busy_graphs;             /* node-local: search/index/key_graphs.h */
     struct search_host *search_host;     /* node-local; borrowed; may be NULL */
     struct query_profile *query_profile; /* node-local; NULL unless FT.PROFILE is running */
     struct cut_state *cuts;              /* NULL until the first CLUSTER BACKUP; owned */

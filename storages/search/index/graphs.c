@@ -7,6 +7,7 @@
 #include "storages/core/keyspace/state.h"
 #include "storages/search/index/contents.h"
 #include "storages/search/index/indexer.h"
+#include "storages/search/index/key_graphs.h"
 #include "storages/search/index/layout.h"
 
 enum {
@@ -36,7 +37,7 @@ static bool has_work(const struct indexing *indexing) {
 }
 
 bool graphs_have_work(struct storages *storages) {
-    return has_work(indexing_of(storages));
+    return key_graphs_have_work(storages) || has_work(indexing_of(storages));
 }
 
 /* Moves the turn to the first graph with work from its present place on. There is one. */
@@ -55,9 +56,7 @@ static struct indexer *find_work(struct indexing *indexing) {
 }
 
 /* The turn passes on only between two vectors, so that few graphs hold temporary memory. */
-bool graphs_work(struct storages *storages, uint64_t units) {
-    struct indexing *indexing = indexing_of(storages);
-    if (!has_work(indexing)) return false;
+static void work_on_indexes(struct indexing *indexing, uint64_t units) {
     note_linking(indexing, true);
     for (uint64_t done = 0; done < units && has_work(indexing);) {
         struct indexer *indexer = find_work(indexing);
@@ -71,7 +70,14 @@ bool graphs_work(struct storages *storages, uint64_t units) {
         done += spent + table_size(indexing->indexers) + indexer->schema->field_count;
     }
     note_linking(indexing, false);
-    return has_work(indexing);
+}
+
+bool graphs_work(struct storages *storages, uint64_t units) {
+    struct indexing *indexing = indexing_of(storages);
+    if (has_work(indexing) && key_graphs_have_work(storages)) units = (units + 1) / 2;
+    if (has_work(indexing)) work_on_indexes(indexing, units);
+    key_graphs_work(storages, units);
+    return graphs_have_work(storages);
 }
 
 /* --- choosing files --------------------------------------------------------------------------- */

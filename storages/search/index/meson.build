@@ -7,6 +7,7 @@ storages_sources += files(
   'graphs.c',
   'indexer.c',
   'indexes.c',
+  'key_graphs.c',
   'lookup.c',
   'marks.c',
   'postings.c',

@@ -112,11 +112,13 @@ double vector_probe_distance(const struct vector_probe *probe, const char *vecto
                         ? cosine_of(probe, vector, squared_norm)
                         : probe->kernel(vector, probe->vector, probe->shape.dimension);
     if (UNLIKELY(isnan(result))) return NAN; /* Its sign and payload depend on the instructions. */
-    return probe->shape.metric == VECTOR_L2 ? result : 1 - result;
+    enum vector_metric metric = probe->shape.metric;
+    return metric == VECTOR_L2 || metric == VECTOR_HAMMING ? result : 1 - result;
 }
 
 vector_kernel *vector_kernel_for(const struct vector_kernels *kernels, struct vector_shape shape) {
     if (kernels == NULL) kernels = &vector_kernels_baseline;
+    if (shape.metric == VECTOR_HAMMING) return kernels->differing_bits;
     return shape.metric == VECTOR_L2 ? kernels->of[shape.type].squared_distance
                                      : kernels->of[shape.type].product;
 }

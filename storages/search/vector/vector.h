@@ -13,9 +13,16 @@ enum vector_type {
     VECTOR_UINT8,
     VECTOR_TYPES,
 };
-enum vector_metric { VECTOR_L2, VECTOR_IP, VECTOR_COSINE, VECTOR_METRICS };
+enum vector_metric {
+    VECTOR_L2,
+    VECTOR_IP,
+    VECTOR_COSINE,
+    VECTOR_METRICS,
+    /* Only for vector sets: the bits that differ, in whole words of 8 elements of UINT8. */
+    VECTOR_HAMMING,
+};
 
-enum { VECTOR_DIMENSION_MAX = 32768 };
+enum { VECTOR_DIMENSION_MAX = 32768, VECTOR_SET_DIMENSION_MAX = 65536 };
 
 struct vector_shape {
     enum vector_type type;

@@ -17,11 +17,10 @@ static uint32_t clamp(uint32_t value, uint32_t least, uint32_t most) {
 struct vector_graph *vector_graph_create(const struct graph_parameters *parameters) {
     struct vector_graph *graph = memory_allocate_zeroed(sizeof(*graph));
     graph->links = clamp(parameters->links, GRAPH_LINKS_MIN, GRAPH_LINKS_MAX);
-    graph->build_width = clamp(parameters->build_width, graph->links, GRAPH_BUILD_WIDTH_MAX);
     graph->store = store_create_with_nodes(parameters->shape,
                                            FIRST_LIST_OFFSET + (1 + list_room(graph, 0)) *
                                                                    (uint32_t)sizeof(uint32_t));
-    graph->kernel = vector_kernel_for(parameters->kernels, parameters->shape);
+    vector_graph_tune(graph, parameters->kernels, parameters->build_width);
     graph->distance_units = UNITS_PER_DISTANCE + vector_size(parameters->shape) / BYTES_PER_UNIT;
     graph->entry = NO_SLOT;
     random_init(&graph->random, parameters->seed);
@@ -184,6 +183,50 @@ uint64_t vector_graph_work(struct vector_graph *graph, uint64_t units) {
     if (!vector_graph_has_work(graph)) return 0;
     return graph->insertion == NULL && must_sweep(graph) ? graph_sweep_some(graph, units)
                                                          : graph_insert_some(graph, units);
+}
+
+void vector_graph_tune(struct vector_graph *graph, const struct vector_kernels *kernels,
+                       uint32_t build_width) {
+    if (graph->insertion != NULL) return;
+    graph->kernel = vector_kernel_for(kernels, graph->store->shape);
+    graph->build_width = clamp(build_width, graph->links, GRAPH_BUILD_WIDTH_MAX);
+}
+
+bool vector_graph_prefer(struct vector_graph *graph, uint32_t slot) {
+    if (graph->is_restoring || graph->phase == PHASE_RESETTING) return false;
+    if (!slot_set_has(&graph->unlinked, slot)) return true;
+    if (graph->phase == PHASE_LINKING) graph->cursor = slot;
+    return false;
+}
+
+/* The eighth exceeds the removed vectors that wait for a sweep. */
+uint64_t vector_graph_slots_wanted(const struct vector_graph *graph) {
+    const struct vector_store *store = graph->store;
+    return (uint64_t)store->count + store->count / 8 + store->slots_per_block;
+}
+
+/* --- reporting -------------------------------------------------------------------------------- */
+
+uint32_t vector_graph_top_level(const struct vector_graph *graph) {
+    return graph->entry == NO_SLOT ? 0 : node_at(graph, graph->entry)->level;
+}
+
+uint32_t vector_graph_level(const struct vector_graph *graph, uint32_t slot) {
+    return graph_has_node(graph, slot) ? node_at(graph, slot)->level : 0;
+}
+
+uint32_t vector_graph_links(const struct vector_graph *graph, uint32_t slot, uint32_t level,
+                            uint32_t slots[GRAPH_LIST_MAX]) {
+    const struct graph_node *node = node_at(graph, slot);
+    if (node->role == ROLE_NONE) return 0;
+    const struct link_list *list = node_list(graph, node, level);
+    bool is_copy = node->role == ROLE_COPY;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < (is_copy ? 1 : list->count); i++) {
+        slots[count] = is_copy ? node->previous : list->slots[i];
+        count += vector_store_owner(graph->store, slots[count]) != 0;
+    }
+    return count;
 }
 
 struct graph_report vector_graph_report(const struct vector_graph *graph) {

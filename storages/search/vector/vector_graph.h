@@ -7,6 +7,8 @@
 
 #include "storages/search/vector/vector_store.h"
 
+enum { GRAPH_LINKS_MIN = 2, GRAPH_LINKS_MAX = 128, GRAPH_LIST_MAX = 2 * GRAPH_LINKS_MAX };
+
 struct vector_graph;
 
 struct graph_parameters {
@@ -33,6 +35,22 @@ uint64_t vector_graph_work(struct vector_graph *graph, uint64_t units);
 bool vector_graph_has_work(const struct vector_graph *graph);
 /* Whether the work has stopped in the middle of a vector. The graph then holds temporary memory. */
 bool vector_graph_is_interrupted(const struct vector_graph *graph);
+/* Replaces two of its parameters, unless it is interrupted. */
+void vector_graph_tune(struct vector_graph *graph, const struct vector_kernels *kernels,
+                       uint32_t build_width);
+/* Returns false if the vector is unlinked. It is then the next one to be linked. */
+bool vector_graph_prefer(struct vector_graph *graph, uint32_t slot);
+/* The vectors from this slot on should move to free slots, so that their blocks can be freed. If
+ * the graph has no work, a new vector gets a lower slot. */
+uint64_t vector_graph_slots_wanted(const struct vector_graph *graph);
+
+/* The highest level; 0 without links. */
+uint32_t vector_graph_top_level(const struct vector_graph *graph);
+/* For a vector that is not unlinked. One that equals a node has only a link to an equal vector. */
+uint32_t vector_graph_level(const struct vector_graph *graph, uint32_t slot);
+/* Writes the slots of the vectors that it links to, and returns their number. */
+uint32_t vector_graph_links(const struct vector_graph *graph, uint32_t slot, uint32_t level,
+                            uint32_t slots[GRAPH_LIST_MAX]);
 
 struct graph_report {
     uint64_t linked, unlinked; /* vectors; the unlinked ones wait for vector_graph_work() */

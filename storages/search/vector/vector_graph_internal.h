@@ -10,7 +10,6 @@
 #include "storages/search/vector/vector_graph.h"
 #include "storages/search/vector/vector_store_internal.h"
 
-enum { GRAPH_LINKS_MIN = 2, GRAPH_LINKS_MAX = 128, GRAPH_LIST_MAX = 2 * GRAPH_LINKS_MAX };
 enum { GRAPH_BUILD_WIDTH_MAX = 1024, GRAPH_LEVEL_MAX = 15 };
 enum { UNITS_PER_SLOT = 20 }; /* to look at a slot that is not in the cache */
 

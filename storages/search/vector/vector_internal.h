@@ -53,6 +53,7 @@ struct vector_kernels {
     struct {
         vector_kernel *squared_distance, *product;
     } of[VECTOR_TYPES];
+    vector_kernel *differing_bits;
 };
 
 /* NULL kernels: the baseline. */

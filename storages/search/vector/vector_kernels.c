@@ -64,6 +64,7 @@ SPECIALIZED double sum_doubles(const char *a, const char *b, size_t dimension, b
 }
 
 _Static_assert(255 * 255 * (int64_t)VECTOR_DIMENSION_MAX <= INT32_MAX, "integer sums fit");
+_Static_assert(128 * 128 * (int64_t)VECTOR_SET_DIMENSION_MAX <= INT32_MAX, "products of INT8 fit");
 
 SPECIALIZED int32_t integer_term(const char *a, const char *b, size_t at, enum vector_type type,
                                  bool is_product) {
@@ -90,6 +91,13 @@ SPECIALIZED double sum_terms(const char *a, const char *b, size_t dimension, enu
     if (type == VECTOR_INT8 || type == VECTOR_UINT8)
         return sum_integers(a, b, dimension, type, is_product);
     return sum_floats(a, b, dimension, type, is_product, convert);
+}
+
+SPECIALIZED double count_differing_bits(const char *a, const char *b, size_t size) {
+    int count = 0;
+    for (size_t i = 0; i < size; i += sizeof(uint64_t))
+        count += __builtin_popcountll(load_u64(a + i) ^ load_u64(b + i));
+    return count;
 }
 
 #define FOR_EACH_TYPE(apply, ...)                                                                  \
@@ -122,7 +130,12 @@ FOR_EACH_TYPE(DEFINE_KERNELS, baseline, , convert_natively)
 FOR_EACH_TYPE(DEFINE_KERNELS, baseline, , NULL)
 #endif
 
-const struct vector_kernels vector_kernels_baseline = {{FOR_EACH_TYPE(KERNEL_ROW, baseline)}};
+static double baseline_bits(const char *a, const char *b, size_t size) {
+    return count_differing_bits(a, b, size);
+}
+
+const struct vector_kernels vector_kernels_baseline = {{FOR_EACH_TYPE(KERNEL_ROW, baseline)},
+                                                       baseline_bits};
 
 #ifdef __x86_64__
 
@@ -137,8 +150,12 @@ static inline WITH_AVX2 void convert_with_f16c(float *out, const char *halves) {
 
 FOR_EACH_TYPE(DEFINE_KERNELS, avx2, WITH_AVX2, convert_with_f16c)
 
+static WITH_AVX2 double avx2_bits(const char *a, const char *b, size_t size) {
+    return count_differing_bits(a, b, size);
+}
+
 const struct vector_kernels *vector_kernels_avx2(void) {
-    static const struct vector_kernels kernels = {{FOR_EACH_TYPE(KERNEL_ROW, avx2)}};
+    static const struct vector_kernels kernels = {{FOR_EACH_TYPE(KERNEL_ROW, avx2)}, avx2_bits};
     return &kernels;
 }
 

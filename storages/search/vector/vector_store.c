@@ -33,7 +33,7 @@ static char *used_slot(const struct vector_store *store, uint32_t slot) {
 }
 
 struct vector_store *store_create_with_nodes(struct vector_shape shape, uint32_t node_size) {
-    CHECK(shape.dimension > 0 && shape.dimension <= VECTOR_DIMENSION_MAX);
+    CHECK(shape.dimension > 0 && shape.dimension <= VECTOR_SET_DIMENSION_MAX);
     struct vector_store *store = memory_allocate_zeroed(sizeof(*store));
     store->shape = shape;
     store->owner_offset = node_size;
@@ -161,9 +161,12 @@ uint32_t store_next_slot(const struct vector_store *store, uint32_t from) {
     return NO_SLOT;
 }
 
+struct bytes vector_store_vector(const struct vector_store *store, uint32_t slot) {
+    return slot_vector(store, used_slot(store, slot));
+}
+
 bool vector_store_equals(const struct vector_store *store, uint32_t slot, struct bytes vector) {
-    return bytes_equal(
-        bytes_of(used_slot(store, slot) + store->vector_offset, vector_size(store->shape)), vector);
+    return bytes_equal(vector_store_vector(store, slot), vector);
 }
 
 void vector_store_set_owner(struct vector_store *store, uint32_t slot, uint64_t owner) {

@@ -17,6 +17,8 @@ uint32_t vector_store_count(const struct vector_store *store);
 /* Copies a vector of vector_size() bytes, at any alignment, and returns its slot. */
 uint32_t vector_store_add(struct vector_store *store, struct bytes vector, uint64_t owner);
 void vector_store_remove(struct vector_store *store, uint32_t slot);
+/* It is valid until the next vector is added. */
+struct bytes vector_store_vector(const struct vector_store *store, uint32_t slot);
 bool vector_store_equals(const struct vector_store *store, uint32_t slot, struct bytes vector);
 void vector_store_set_owner(struct vector_store *store, uint32_t slot, uint64_t owner);
 

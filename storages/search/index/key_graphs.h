@@ -1,0 +1,36 @@
+/* key_graphs.h: the background work on graphs that are part of a key's value: those of vector sets.
+ *
+ * Such a graph has the only copy of its vectors. They are replicated, but their slots and links are
+ * node-local. Like the functions of graphs.h, these may run between any two commands. */
+#pragma once
+
+#include "storages/core/structures/ring.h"
+#include "storages/search/vector/vector_graph.h"
+
+struct storages;
+
+/* The owner of each vector is the address of a uint32_t that has its slot. The work moves vectors
+ * to lower slots, so that a shrinking graph frees its memory. */
+struct key_graph {
+    struct ring busy; /* first; with storages->busy_graphs while it may have work */
+    struct vector_graph *graph;
+    uint32_t build_width;
+    uint32_t slots_used; /* no vector has a slot from here on */
+};
+
+void key_graph_init(struct key_graph *graph, const struct graph_parameters *parameters);
+/* As vector_graph_destroy_some(), and true again after that. */
+bool key_graph_clear_some(struct key_graph *graph, uint64_t *budget);
+
+void key_graph_add(struct key_graph *graph, struct bytes vector, uint32_t *owner);
+/* Call after a change, and when its key enters a database. The vectors that are unlinked now get at
+ * least this build width. */
+void key_graph_schedule(struct storages *storages, struct key_graph *graph, uint32_t build_width);
+
+/* The kernels of this node, or NULL. */
+const struct vector_kernels *key_graphs_kernels(const struct storages *storages);
+bool key_graphs_have_work(const struct storages *storages);
+/* Works for about so many units, on the graphs in turns. */
+void key_graphs_work(struct storages *storages, uint64_t units);
+/* Links and sweeps one graph, for a command that needs its links. Returns true if that is done. */
+bool key_graph_complete(struct storages *storages, struct key_graph *graph, uint64_t units);

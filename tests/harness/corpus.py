@@ -283,6 +283,7 @@ class Client:
 #     error           any error
 #     syntax-error    an error that begins with "Syntax error"
 #     definition      FT.INFO: all names in their order, but only the values that are not statistics
+#     vinfo           VINFO without the level of the graph and the internal ids
 
 def sort_key(value):
     return repr(value)
@@ -396,6 +397,7 @@ NORMAL_FORMS = {
     "error": lambda value: error_start(value, 0),
     "syntax-error": lambda value: error_start(value, len("Syntax error")),
     "definition": without_statistics,
+    "vinfo": lambda value: without(value, b"max-level", b"vset-uid", b"hnsw-max-node-uid"),
 }
 
 

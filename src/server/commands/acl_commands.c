@@ -262,8 +262,7 @@ static void run_dryrun(struct command_call *call) {
         reply_error_format(call->reply, "ERR Command '%.*s' not found", (int)judged.args[0].size,
                            judged.args[0].data);
     } else if (!command_arity_fits(judged.command, judged.count)) {
-        reply_error_format(call->reply, "ERR wrong number of arguments for '%s' command",
-                           judged.command->name);
+        command_reply_wrong_arity(judged.command, call->reply);
     } else {
         enum acl_verdict verdict = acl_check(&user, rights_of(call), &judged, &at);
         if (verdict == VERDICT_ALLOWED)

@@ -349,6 +349,16 @@ void command_reply_unknown_name(struct bytes name, struct reply *reply) {
     reply_error_format(reply, "ERR unknown command '%.*s'", (int)shown.size, shown.data);
 }
 
+void command_reply_wrong_arity(const struct command *command, struct reply *reply) {
+    /* Redis registers the commands of vector sets in upper case. Their names have only letters. */
+    char upper[16] = "";
+    bool is_upper = command->module == MODULE_VECTOR_SETS;
+    for (size_t i = 0; is_upper && i + 1 < sizeof(upper) && command->name[i] != '\0'; i++)
+        upper[i] = (char)(command->name[i] - 'a' + 'A');
+    reply_error_format(reply, "ERR wrong number of arguments for '%s' command",
+                       is_upper ? upper : command->name);
+}
+
 const struct command *command_resolve(const struct command_registry *registry,
                                       const struct bytes *args, uint32_t count,
                                       struct reply *reply) {
@@ -362,7 +372,7 @@ const struct command *command_resolve(const struct command_registry *registry,
         return NULL;
     }
     if (LIKELY(command_arity_fits(command, count))) return command;
-    reply_error_format(reply, "ERR wrong number of arguments for '%s' command", command->name);
+    command_reply_wrong_arity(command, reply);
     return NULL;
 }
 

@@ -349,6 +349,7 @@ const struct command *command_resolve(const struct command_registry *registry,
 const struct command *command_find_part(const struct command *command, struct bytes name);
 /* Redis 8's error for an unknown command without arguments. */
 void command_reply_unknown_name(struct bytes name, struct reply *reply);
+void command_reply_wrong_arity(const struct command *command, struct reply *reply);
 bool command_arity_fits(const struct command *command, uint32_t count);
 /* Whether the count fits only from LEVEL_OF_REDIS_8 on: see `newer_arguments`. */
 static inline bool command_arity_is_newer(const struct command *command, uint32_t count) {

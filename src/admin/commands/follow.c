@@ -114,6 +114,14 @@ static void check_data(struct bytes theirs) {
                  "causes another full sync");
 }
 
+static void check_vector_sets(struct remote *redis) {
+    if (!text_contains(redis->info, "name=vectorset,")) return;
+    const redisReply *reply = remote_call(redis, WORDS("INFO", "commandstats"));
+    if (reply != NULL && reply->str != NULL && strstr(reply->str, "cmdstat_VADD:") != NULL)
+        progress("Note: Redis 8.8 does not replicate a VADD that replaces an element. Until the "
+                 "cut-over, send VREM before such a VADD, in one transaction");
+}
+
 static void check_node(const struct node *node, const struct move *move) {
     const struct address *source = &move->redis.endpoint.address;
     int64_t needed = text_number(text_field(move->redis.info, "used_memory_dataset"));
@@ -222,6 +230,7 @@ static int run(const struct invocation *invocation) {
     const struct node *witness = NULL, *end = move->view.nodes + move->view.node_count;
     check_source(move);
     check_data(move->redis.info);
+    check_vector_sets(&move->redis);
     for (size_t i = 0; i < move->view.node_count; i++) {
         if (move->view.nodes[i].is_witness)
             witness = &move->view.nodes[i];

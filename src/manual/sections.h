@@ -354,9 +354,9 @@
     DIRECTIVE(STREAM_IDMP_MAXSIZE,                                                                 \
         "How many idempotent IDs a new stream remembers for each producer.")                       \
     DIRECTIVE(ENABLED_MODULES,                                                                     \
-        "The built-in modules whose commands exist: json, bloom, search, timeseries, all or "      \
-        "none. Without this directive, a new cluster without data starts with all. An upgrade "    \
-        "adds none.")                                                                              \
+        "The built-in modules whose commands exist: json, bloom, search, timeseries, vectorset, "  \
+        "all or none. Without this directive, a new cluster without data starts with all. An "     \
+        "upgrade adds none.")                                                                      \
     DIRECTIVE(SEARCH_DEFAULT_DIALECT,                                                              \
         "The syntax of a query that has no DIALECT.")                                              \
     DIRECTIVE(SEARCH_TIMEOUT,                                                                      \

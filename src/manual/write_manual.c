@@ -190,8 +190,8 @@ static bool write_server_page(const char *path) {
              "Convert the RDB file IN for another server and write it to OUT. A dump needs this if "
              "it has hash fields with an expiry. --for valkey keeps their expiry in the format of "
              "Valkey 9. --for redis-7.0 drops it, for Redis 7.0 and 7.2 and Valkey 7 and 8. "
-             "--keep-modules json, bloom, search, timeseries or all names the modules that the "
-             "server has, and "
+             "--keep-modules json, bloom, search, timeseries, vectorset or all names the modules "
+             "that the server has, and "
              "--drop-modules leaves out the keys of all others. Without search, the indexes are "
              "left out, and the commands that create them are printed.");
     put_item("--merge-dumps OUT IN...",

@@ -68,7 +68,7 @@ static int print_help(void) {
            "       hamok-server --dir DIR --recover [--confirm INDEX] [--skip INDEX[:RECORD],...]\n"
            "       hamok-server --check-dump FILE [--rdb-version-check strict]\n"
            "       hamok-server --convert-dump IN OUT --for valkey|redis-7.0\n"
-           "                    [--keep-modules json|bloom|search|timeseries|all]\n"
+           "                    [--keep-modules json|bloom|search|timeseries|vectorset|all]\n"
            "                    [--drop-modules] [--rdb-version-check strict]\n"
            "       hamok-server --merge-dumps OUT IN...\n"
            "       hamok-server -v or --version\n"

@@ -28,6 +28,8 @@ void storages_set_modules(struct storages *storages, uint8_t modules) {
 }
 
 void storages_need_modules(struct storages *storages, uint8_t modules) {
-    if (storages_disabled_modules(storages, modules) != 0)
-        storages_set_modules(storages, modules | modules_of_level(storages->level));
+    uint8_t missing = storages_disabled_modules(storages, modules);
+    if (missing == 0) return;
+    uint8_t added = missing | (modules_implied_by(missing) & modules_of_level(storages->level));
+    storages_set_modules(storages, (uint8_t)storages->settings.enabled_modules | added);
 }

@@ -22,6 +22,6 @@ const char *command_disabled_error(const struct storages *storages, const struct
 
 /* These change the replicated state, so only the apply and an import may call them. */
 void storages_set_modules(struct storages *storages, uint8_t modules);
-/* For data from another server. If it needs a module that is off, it is turned on with all
- * modules of the feature level, because servers have them together. */
+/* For data from another server. If it needs a module that is off, it is turned on with those
+ * of the feature level that it implies (modules_implied_by()). */
 void storages_need_modules(struct storages *storages, uint8_t modules);

@@ -9,7 +9,7 @@
 #define CONFIG_NOTE_TRANSPORT "connections use plain TCP or a Unix socket"
 #define CONFIG_NOTE_LOG_FORMAT "the server log always has the format of Redis 7.0"
 #define CONFIG_NOTE_PREFETCH "the number of keys that are prefetched is fixed"
-#define CONFIG_NOTE_NEWER_TYPES "arrays and vector sets are not supported"
+#define CONFIG_NOTE_ARRAYS "arrays are not supported"
 #define CONFIG_NOTE_IMPORT "an import always fails on a corrupt file"
 
 /* clang-format off */
@@ -74,13 +74,13 @@
     X(ACTIVE_DEFRAG_CYCLE_US, "active-defrag-cycle-us", NULL, "500",                               \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_DEFRAGMENTATION, CONFIG_INTEGER_OF(0, 100000))    \
     X(ARRAY_SLICE_SIZE, "array-slice-size", NULL, "4096",                                          \
-      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_NEWER_TYPES, CONFIG_INTEGER_OF(256, 65536))       \
+      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_ARRAYS, CONFIG_INTEGER_OF(256, 65536))            \
     X(ARRAY_SPARSE_KMAX, "array-sparse-kmax", NULL, "10",                                          \
-      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_NEWER_TYPES, CONFIG_INTEGER_OF(0, 256))           \
+      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_ARRAYS, CONFIG_INTEGER_OF(0, 256))                \
     X(ARRAY_SPARSE_KMIN, "array-sparse-kmin", NULL, "5",                                           \
-      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_NEWER_TYPES, CONFIG_INTEGER_OF(0, 256))           \
+      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_ARRAYS, CONFIG_INTEGER_OF(0, 256))                \
     X(VSET_FORCE_SINGLE_THREADED_EXECUTION, "vset-force-single-threaded-execution", NULL, "no",    \
-      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_NEWER_TYPES, CONFIG_YES_NO)                       \
+      CONFIG_NEWER | CONFIG_MUTABLE, "commands on vector sets never use threads", CONFIG_YES_NO)   \
     /* files */                                                                                    \
     SETTING(RDB_VERSION_CHECK, NULL, NULL,                                                         \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_CHOICE_OF(version_check))                              \

@@ -181,10 +181,11 @@ static bool take_arguments(struct config *config, const struct config_words *wor
 static bool load_module(struct config *config, const struct config_words *words,
                         struct buffer *error) {
     struct bytes path = words->count > 1 ? words->at[1] : BYTES("");
-    if (module_of_file(path) != 0) {
+    enum module module = module_of_file(path);
+    if (module != 0) {
         config->loads_module = true;
         if (!CONFIG_IS_GIVEN(config, ENABLED_MODULES))
-            CONFIG_NUMBER(config, ENABLED_MODULES) = MODULES_ALL;
+            CONFIG_NUMBER(config, ENABLED_MODULES) |= modules_implied_by((uint8_t)module);
         return take_arguments(config, words, error);
     }
     for (size_t i = 0; i < COUNT_OF(missing_modules); i++) {
@@ -192,8 +193,8 @@ static bool load_module(struct config *config, const struct config_words *words,
         warn(config, path, no_module);
         return true;
     }
-    buffer_append_format(error, "only the JSON, Bloom, search and time series modules are built "
-                                "in, and others cannot be loaded: remove it");
+    buffer_append_format(error, "only the JSON, Bloom, search, time series and vector set modules "
+                                "are built in, and others cannot be loaded: remove it");
     return false;
 }
 

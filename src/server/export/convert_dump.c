@@ -87,10 +87,9 @@ static bool parse(struct conversion *conversion, int count, char **arguments,
         conversion->target = &targets[i];
         return true;
     }
-    buffer_append_format(error,
-                         "usage: hamok-server " OPTION " IN OUT --for valkey|redis-7.0 "
-                         "[--keep-modules json|bloom|search|timeseries|all] [--drop-modules] "
-                         "[--rdb-version-check strict]");
+    buffer_append_format(error, "usage: hamok-server " OPTION " IN OUT --for valkey|redis-7.0 "
+                                "[--keep-modules json|bloom|search|timeseries|vectorset|all] "
+                                "[--drop-modules] [--rdb-version-check strict]");
     return false;
 }
 
@@ -105,7 +104,7 @@ static const char *const remedies[] = {
     [RDB_REMEDY_DROP_MODULES] = ": add --drop-modules to leave it out",
     [RDB_REMEDY_RELAX_VERSION] = ": remove --rdb-version-check strict to try it anyway",
     [RDB_REMEDY_KEEP_MODULE] =
-        (": add --keep-modules json, bloom, timeseries or all if the target has the "
+        (": add --keep-modules json, bloom, timeseries, vectorset or all if the target has the "
          "module, or add --drop-modules to leave it out"),
     [RDB_REMEDY_SAVE_AGAIN] =
         (": " RDB_SAVE_AGAIN_TEXT "; or add --drop-modules to leave them out"),

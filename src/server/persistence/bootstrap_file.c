@@ -12,6 +12,7 @@
 #include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 #include "storages/core/acl/users.h"
+#include "storages/core/command/module_table.h"
 #include "storages/core/effects/feeds.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/rdb/rdb_format.h"
@@ -131,10 +132,11 @@ void bootstrap_prefer_redis_8(struct server *server) {
             (struct planned_setting){.source = SETTING_FROM_BACKUP, .value = COMPATIBILITY_REDIS_8};
 }
 
-void bootstrap_need_modules(struct server *server) {
+void bootstrap_need_modules(struct server *server, uint8_t modules) {
     struct planned_setting *setting = &server->bootstrap->own.settings[CONFIG_ENABLED_MODULES_ROW];
     if (setting->source == SETTING_DEFAULT)
-        *setting = (struct planned_setting){.source = SETTING_FROM_BACKUP, .value = MODULES_ALL};
+        *setting = (struct planned_setting){.source = SETTING_FROM_BACKUP,
+                                            .value = modules_implied_by(modules)};
 }
 
 /* --- the file --------------------------------------------------------------------------------- */

@@ -27,8 +27,9 @@ bool bootstrap_take_feeds(struct server *server, const struct rdb_reader *reader
 /* After reading the initial data of a newer Redis or Valkey, whose clients expect its replies:
  * plans `redis-compatibility 8`, unless a configuration or the backup has that setting. */
 void bootstrap_prefer_redis_8(struct server *server);
-/* The initial data uses a module: all are on, unless the configuration or a backup has a value. */
-void bootstrap_need_modules(struct server *server);
+/* The initial data uses these modules. They and those that they imply are on, unless the
+ * configuration or a backup has a value. */
+void bootstrap_need_modules(struct server *server, uint8_t modules);
 const struct bootstrap_plan *bootstrap_own_plan(const struct server *server);
 
 /* Merges and stores the plans of all nodes of `identity`, or removes the file if `plans` is NULL.

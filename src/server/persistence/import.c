@@ -219,9 +219,10 @@ static bool lacks_level_of_type(struct import *import) {
  * snapshot must not have that setting, which enters the log with the others. */
 static bool take_modules(struct import *import) {
     if (lacks_level_of_indexes(import)) return true;
-    if (storages_settings(import->storages)->enabled_modules == 0) return false;
+    uint8_t modules = (uint8_t)storages_settings(import->storages)->enabled_modules;
+    if (modules == 0) return false;
     storages_set_modules(import->storages, 0);
-    bootstrap_need_modules(import->server);
+    bootstrap_need_modules(import->server, modules);
     if (CONFIG_NUMBER(&import->server->config, RAFT_PEER_PROTOCOL) >= LEVEL_OF_MODULES)
         return lacks_level_of_type(import);
     import->failed = true;
@@ -396,6 +397,11 @@ static bool read_piece(struct import *import) {
 static bool finish_log(struct import *import) {
     struct aof_statistics statistics = aof_reader_statistics(import->log_reader);
     if (needs_higher_level(import)) return fail_for_level(import);
+    if (storages_settings(import->storages)->enabled_modules & MODULE_VECTOR_SETS)
+        log_line(&import->server->log, LOG_LEVEL_WARNING,
+                 "Redis 8.8 does not log a VADD that replaces an element, so %s may have older "
+                 "vectors and attributes: if programs replace elements, import a dump instead",
+                 import->name);
     if (take_modules(import) || has_bad_library(import, false)) return true;
     if (conflicts_with_cluster_mode(import) || continue_as_replica(import)) return true;
     if (statistics.has_newer_base) bootstrap_prefer_redis_8(import->server);

@@ -283,18 +283,15 @@ uint32_t foreign_category(struct bytes name, uint32_t level) {
     return 0;
 }
 
-/* Returns the text for a command of the query engine or of vector sets that is left out. */
+/* Returns the text for a command of the query engine that is left out. */
 static const char *missing_search_feature(struct bytes name) {
     static const struct {
-        const char *feature, *names[14];
+        const char *feature, *names[5];
     } rows[] = {
         {"FT.SYNADD, which FT.SYNUPDATE replaces", {"ft.synadd"}},
         {"dictionaries or spelling correction",
          {"ft.dictadd", "ft.dictdel", "ft.dictdump", "ft.spellcheck"}},
         {"FT.ADD, which HSET replaces", {"ft.add"}},
-        {"vector sets",
-         {"vadd", "vcard", "vdim", "vemb", "vgetattr", "vinfo", "vismember", "vlinks",
-          "vrandmember", "vrange", "vrem", "vsetattr", "vsim"}},
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++)
         for (const char *const *known = rows[i].names; *known != NULL; known++)

@@ -51,6 +51,10 @@ uint8_t modules_of_level(uint32_t level) {
     return modules;
 }
 
+uint8_t modules_implied_by(uint8_t modules) {
+    return (modules & ~MODULE_VECTOR_SETS) == 0 ? modules : MODULES_ALL;
+}
+
 static bool is_word(struct bytes text, const char *word) {
     return word != NULL && bytes_equal_ignoring_case(text, bytes_of_text(word));
 }

@@ -24,6 +24,9 @@ uint32_t module_level(enum module module);
 /* What "all" means at a feature level. Below LEVEL_OF_MODULES it is what that level brings, because
  * a bootstrap or an import chooses the modules before the level has risen. */
 uint8_t modules_of_level(uint32_t level);
+/* The modules that a server with these probably has. The loadable ones come together, but a plain
+ * Redis 8 has only vector sets. */
+uint8_t modules_implied_by(uint8_t modules);
 
 /* "/usr/lib/librejson.so.2" gives "rejson". */
 struct bytes module_file_stem(struct bytes path);

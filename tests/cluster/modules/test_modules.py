@@ -15,7 +15,7 @@ from harness.replicas import await_log
 from harness.waits import await_fact, wait_until
 
 DUMPS = pathlib.Path(references.MODULE_DUMPS.directory)
-ALL = "json bloom search timeseries"
+ALL = "json bloom search timeseries vectorset"
 OF_LEVEL_17 = "json bloom"
 ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 MISSING = { "bloomfltr": "a Bloom filter in Valkey's format"}
@@ -49,6 +49,10 @@ def encode(*commands):
 DOCUMENT = payload(b"\x07" + module_id("ReJSON-RL", 3) + b"\x05\x03[1]\x00")
 PLAIN = rdb(b"\x00\x03key\x05value")
 RESTORE = [b"RESTORE", b"doc", b"0", DOCUMENT]
+VADD = "VADD set VALUES 2 1 0 e"
+# The only value in this file of Redis is between its key and the end mark.
+VECTOR_SET = payload(b"\x07" + (build.TESTS / "data/servers/redis-8.8/vector-set.rdb").read_bytes()
+                     .partition(b"unsupported")[2][:-9])
 
 
 @contextlib.contextmanager
@@ -149,7 +153,7 @@ def test_new_cluster(count, witnesses):
         with Connection(cluster.nodes[0]) as client:
             listed = [["name", name, "ver", version, "path", "", "args", []]
                       for name, version in (("ReJSON", 80800), ("bf", 80800), ("search", 80002),
-                                            ("timeseries", 80800))]
+                                            ("timeseries", 80800), ("vectorset", 1))]
             expect(client.ask("MODULE LIST"), listed, "MODULE LIST")
             expect(client.ask("HELLO 2")[-1], listed, "HELLO")
             check("module:name=ReJSON,ver=80800," in client.ask("INFO modules"), "INFO")
@@ -214,6 +218,8 @@ def test_directives():
     for files, arguments, wanted in (({}, ("--enabled-modules", "none"), ""),
                                      ({}, ("--enabled-modules", "bloom", *module), "bloom"),
                                      ({"dump.rdb": PLAIN}, module, ALL),
+                                     ({"dump.rdb": PLAIN}, ("--loadmodule", "vset.so"), "vectorset"),
+                                     ({"dump.rdb": PLAIN}, (*module, "--loadmodule", "vset.so"), ALL),
                                      ({"dump.rdb": PLAIN}, ("--enabled-modules", "ReJSON", "bf"), OF_LEVEL_17),
                                      ({"dump.rdb": PLAIN}, ("--loadmodule", "redisearch.so"), ALL)):
         with started(files, *arguments) as (node,):
@@ -367,6 +373,69 @@ def test_upgrade_from_level_18():
         await_reply(first, "FT.AGGREGATE i *", b"*1\r\n:0\r\n")
 
 
+def test_upgrade_from_level_23():
+    """Vector sets stay unknown to the log, and rules for their commands take effect later."""
+    cluster = nodes.Cluster(build.SERVER, 3)
+    cluster.nodes[2].command += ["--raft-peer-protocol", "23"]
+    before = ALL.removesuffix(" vectorset")
+    users = {"denied": "+@all -vsim", "allowed": "+vsim", "reader": "+@read", "limited": "+@read -vsim"}
+    with cluster as (first, _, old), Connection(first) as client:
+        expect([client.ask("CONFIG SET enabled-modules all"), setting(first)], ["+OK", before], "all")
+        check(client.ask("CONFIG SET enabled-modules vectorset").endswith("timeseries, all, none"), "its name")
+        check("upgrade all nodes" in client.ask(VADD), "the remedy")
+        expect(client.do("EVAL", "return redis.pcall(unpack(ARGV))", 0, *VADD.split()),
+               "-ERR Unknown Redis command called from script", "a script")
+        expect(client.do("RESTORE", "set", 0, VECTOR_SET), "-ERR Bad data format", "RESTORE")
+        for user, rules in users.items():
+            expect(client.ask(f"ACL SETUSER {user} ~* {rules}"), "+OK", rules)
+        restart(old, "--raft-peer-protocol", "24")
+        await_log(first, "peer protocol version 24")
+        nodes.await_ok(first, "SET key value")
+        expect(setting(first), before, "after the upgrade")
+        expect_off(client.ask(VADD), "after the upgrade")
+        check("needs the module vectorset" in client.do("RESTORE", "set", 0, VECTOR_SET), "RESTORE while it is off")
+        nodes.await_ok(first, "CONFIG SET enabled-modules all")
+        expect([client.do("RESTORE", "set", 0, VECTOR_SET), client.ask("VCARD set")], ["+OK", 1], "turned on")
+        expect([client.ask(f"ACL DRYRUN {user} VSIM set ELE e") == "+OK" for user in users],
+               [False, True, True, False], "the stored rules")
+
+
+def test_vector_sets_imply_no_other_module():
+    """A plain Redis 8 has them, and no JSON."""
+    dump = (DUMPS / "vector-sets.rdb").read_bytes()
+    script = [b"EVAL", b"return redis.call(unpack(ARGV))", b"0", *VADD.encode().split()]
+    for name, data, wanted in (("dump.rdb", dump, "vectorset"), ("appendonly.aof", encode(VADD), "vectorset"),
+                               ("appendonly.aof", encode(script), "vectorset"),
+                               ("appendonly.aof", dump + encode(RESTORE), ALL),
+                               ("appendonly.aof", encode(RESTORE, VADD), ALL)):
+        with started({name: data}) as (node,):
+            expect(setting(node), wanted, data[-40:])
+            expect("does not log a VADD" in node.log(), name == "appendonly.aof", "the warning")
+    source = Source(dump)
+    with started({}, "--replicaof", *source.address) as (node,):
+        await_reply(node, "VCARD q8", b":3\r\n")
+        expect_off(node.ask("JSON.GET doc"), "after a full sync")
+        source.send(RESTORE)
+        await_reply(node, "JSON.GET doc", b"$3\r\n[1]\r\n")
+    source = Source(PLAIN)
+    with started({}, "--enabled-modules", "bloom", "--replicaof", *source.address) as (node,):
+        source.send(VADD)
+        await_reply(node, "VCARD set", b":1\r\n")
+        expect(setting(node), "bloom vectorset", "after a command of the source")
+
+
+def test_vector_sets_below_their_level():
+    dump, older = (DUMPS / "vector-sets.rdb").read_bytes(), ("--raft-peer-protocol", "23")
+    for files in ({"dump.rdb": dump}, {"appendonly.aof": encode(VADD)}):
+        expect_no_start(files, "the type vectorset, which feature level 23 lacks", *older)
+    with started({}, *older, "--replicaof", *Source(dump).address) as (node,):
+        await_log(node, 'a value of the module "vectorset": not supported by this version')
+    source = Source(PLAIN)
+    with started({}, *older, "--replicaof", *source.address) as (node,):
+        source.send(VADD)
+        await_log(node, "cannot apply: VADD set")
+
+
 def test_dumps():
     document = (DUMPS / "json.rdb").read_bytes()
     for data, count, wanted in ((PLAIN, 1, ""), (PLAIN, 3, ""), (document, 3, ALL)):
@@ -401,7 +470,7 @@ WRITES = ("MULTI", "JSON.SET doc $ [1]", "JSON.ARRAPPEND doc $ 2", "EXEC", "CF.A
           "BF.RESERVE small 0.001 1 NONSCALING", "BF.MADD small a b", "BF.ADD small c",
           "TOPK.RESERVE top 2", "TOPK.INCRBY top a 2 b x", "TDIGEST.CREATE times", "TDIGEST.ADD times 1 2.5",
           "TDIGEST.MERGE all 1 times", "TS.ADD raw 1 2", "TS.CREATE sums", "TS.CREATERULE raw sums AGGREGATION sum 10",
-          "TS.MADD raw 2 3 raw 2 4 none 1 1", "TS.INCRBY raw 1 TIMESTAMP 10",
+          "TS.MADD raw 2 3 raw 2 4 none 1 1", "TS.INCRBY raw 1 TIMESTAMP 10", VADD, "VADD set VALUES 2 inf 0 invalid",
           "CMS.INITBYDIM sketch 10 2", "CMS.INCRBY sketch a 3")
 
 
@@ -412,6 +481,7 @@ def expect_writes(node):
     expect([node.ask(command) for command in ("TOPK.COUNT top a b", "TDIGEST.MAX all")],
            [b"*2\r\n:2\r\n:0\r\n", b"$3\r\n2.5\r\n"], "the sketches")
     expect(node.ask("TS.GET sums"), b"*2\r\n:0\r\n+3\r\n", "the compaction")
+    expect(node.do("VEMB", "set", "invalid"), ["0", "0"], "a vector that only Redis accepts")
 
 
 def test_append_only_files():
@@ -452,7 +522,7 @@ def test_sources():
 
 
 def test_joining_shards():
-    for own, others in (("all", ""), ("none", "json")):
+    for own, others in (("all", ""), ("none", "json"), ("json", "vectorset")):
         with nodes.Cluster(build.SERVER, 1, ["--cluster-enabled", "yes", "--enabled-modules", others]) as (first,), \
                 nodes.Cluster(build.SERVER, 1, ["--cluster-enabled", "yes", "--enabled-modules", own]) as (second,):
             nodes.await_ok(second, "CLUSTER MEET {} {}".format(*first.address))
@@ -462,8 +532,7 @@ def test_joining_shards():
 
 def test_missing_types():
     with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as client:
-        for name, words in (("ARSET", "arrays"), ("VADD", "vector sets"),
-                            ("FT.DICTADD", "dictionaries or spelling correction")):
+        for name, words in (("ARSET", "arrays"), ("FT.DICTADD", "dictionaries or spelling correction")):
             expect(client.do(name, "k"), f"-ERR unknown command '{name}': Hamok does not support {words}", name)
         values = {b"\x07" + module_id(name, 0) + b"\x00": words for name, words in MISSING.items()}
         for value, words in values.items():

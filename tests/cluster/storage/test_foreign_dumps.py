@@ -189,8 +189,8 @@ def test_full_sync_of_a_newer_server(server, version):
 def test_indexes():
     dump, lacking, aof = ((RECORDINGS / name).read_bytes()
                           for name in ("hash-indexes.rdb", "synonyms-and-dictionary.rdb", "replicated.aof"))
-    # Without the commands of vector sets. The first three commands then create an index and its alias again.
-    commands = aof[:aof.index(b"*10\r\n$4\r\nVADD")] + aof[:aof.index(b"*3\r\n$15\r\n_FT.ALIASUPDATE")]
+    # The first three commands then create an index and its alias again.
+    commands = aof + aof[:aof.index(b"*3\r\n$15\r\n_FT.ALIASUPDATE")]
     commands += b"*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n" + VALUE
     for title, files, arguments in (("an AOF", {"appendonly.aof": dump + commands}, []),
                                     ("a source", {}, Source(dump, commands).directive)):

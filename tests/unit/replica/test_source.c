@@ -353,7 +353,7 @@ Test(source, stops_at_what_it_cannot_apply) {
         const char *stream, *error;
     } cases[] = {
         {"ARSET array 0 1", "cannot apply: ARSET array: on the source, stop using that command"},
-        {"MULTI\r\nINCR after\r\nVADD v\r\nEXEC", "cannot apply: VADD v"},
+        {"MULTI\r\nINCR after\r\nARDEL v 0\r\nEXEC", "cannot apply: ARDEL v"},
         {"GET k", "cannot apply: GET k"},
         {"RAFT EVICT x", "cannot apply: RAFT EVICT"},
         {"SUBSCRIBE channel", "cannot apply: SUBSCRIBE"},

@@ -141,20 +141,12 @@ Test(server_files, corruption_at_every_offset_is_refused_or_harmless) {
 }
 
 Test(server_files, unsupported_values_are_refused_with_their_key) {
-    static const struct {
-        const char *name, *text;
-    } cases[] = {
-        {"array.rdb", "key \"unsupported\": an array: not supported"},
-        {"vector-set.rdb",
-         "key \"unsupported\": a value of the module \"vectorset\": not supported"},
-    };
-    for (size_t i = 0; i < COUNT_OF(cases); i++) {
-        struct buffer file = recorded("redis-8.8", cases[i].name);
-        struct outcome outcome = import(buffer_bytes(&file), 1);
-        cr_expect_eq(outcome.error, ERROR_VERSION);
-        cr_expect_not_null(strstr(outcome.text, cases[i].text), "%s", outcome.text);
-        buffer_clear(&file);
-    }
+    struct buffer file = recorded("redis-8.8", "array.rdb");
+    struct outcome outcome = import(buffer_bytes(&file), 1);
+    cr_expect_eq(outcome.error, ERROR_VERSION);
+    cr_expect_not_null(strstr(outcome.text, "key \"unsupported\": an array: not supported"), "%s",
+                       outcome.text);
+    buffer_clear(&file);
 }
 
 #define NO_SUM " ff 00 00 00 00 00 00 00 00"

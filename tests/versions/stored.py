@@ -307,6 +307,8 @@ READERS = {
                                                   node.do("TOPK.COUNT", key, *range(100))])),
     b"TDIS-TYPE": lambda node, key: node.do("TDIGEST.BYRANK", key, *range(0, 500, 7)),
     b"TSDB-TYPE": lambda node, key: list(flatten([node.do("TS.RANGE", key, "-", "+", "LATEST")])),
+    b"vectorset": lambda node, key: [part for name in node.do("VRANGE", key, "-", "+") for part in (
+        name, node.do("VGETATTR", key, name) or b"", *node.do("VEMB", key, name, "RAW"))],
     b"trietype0": lambda node, key: [word or b"" for word in node.do("FT.SUGGET", key, "", "MAX", 1000, "WITHSCORES",
                                                                      "WITHPAYLOADS")],
 }

@@ -189,14 +189,21 @@ NEWER = {4: (
     (("RAFT", "POPULATE", 2, "populated"), b"OK"),
 ), 24: (
     (("RAFT", "RESTORE", "CANCEL", "AGAIN"), "syntax error"),  # Its other replies depend on who leads.
+    (("VADD", "vectors", "VALUES", 2, 1, 0, "a"), 1),
+    (("VSETATTR", "vectors", "a", "{}"), 1),
+    (("VSIM", "vectors", "ELE", "a"), [b"a"]),
+    (("VREM", "vectors", "a"), 1),
 )}
 WORKER_RULES = ("~*", "+@read", "+@write", "-@dangerous")
 # Rules that have no effect from level 17 to 21, and must be stored there as those releases store them.
 SKETCH_RULES = {"counter": "+@topk", "no-top-k": "+@all -@topk", "no-adding": "+@write -topk.add"}
+# Likewise below level 24.
+VECTOR_RULES = {"remover": "+vrem", "no-vrem": "+@all -vrem", "no-removing": "+@write -vrem"}
 # The names in MODULE LIST, and the level from which a new cluster has each.
-MODULES = {b"ReJSON": 17, b"bf": 17, b"search": 18, b"timeseries": 22}
+MODULES = {b"ReJSON": 17, b"bf": 17, b"search": 18, b"timeseries": 22, b"vectorset": 24}
 MODULE_OF_PREFIX = {"JSON": b"ReJSON", "FT": b"search", "_FT": b"search", "TS": b"timeseries",
-                    **dict.fromkeys(("BF", "CF", "CMS", "TOPK", "TDIGEST"), b"bf")}
+                    **dict.fromkeys(("BF", "CF", "CMS", "TOPK", "TDIGEST"), b"bf"),
+                    **dict.fromkeys(("VADD", "VSETATTR", "VSIM", "VREM"), b"vectorset")}
 # Programs test for this error, so the commands of modules get it in place of the one that names an older node.
 MODULE_IS_OFF = "unknown command"
 # Writes by commands that every version knows, so it need not wait for a level.
@@ -363,7 +370,8 @@ class Upgrade:
                 check(is_known and got == reply, f"{words} answers {got}")
             except redis.ResponseError as error:
                 # The release's cluster has the modules on that it knows.
-                is_off = "." in words[0] and self.level < MODULES[MODULE_OF_PREFIX[words[0].split(".")[0]]]
+                module = MODULE_OF_PREFIX.get(words[0].split(".")[0])
+                is_off = module is not None and self.level < MODULES[module]
                 refusal = MODULE_IS_OFF if is_off else "not known to all nodes"
                 expected = reply if is_known else refusal  # a str is an error
                 check(isinstance(expected, str) and expected in str(error), f"{words} answers {error}")
@@ -394,6 +402,10 @@ class Upgrade:
             for user, rules in SKETCH_RULES.items():
                 first.do("ACL", "SETUSER", user, "~*", *rules.split())
             self.verify("after the new node has set rules for top-k")
+        if 17 <= self.level < 24:
+            for user, rules in VECTOR_RULES.items():
+                first.do("ACL", "SETUSER", user, "~*", *rules.split())
+            self.verify("after the new node has set rules for vector sets")
         first.do("RAFT", "SNAPSHOT")
         self.restart(first, self.old)
         self.go_on("with a node that was set back")
@@ -422,6 +434,9 @@ class Upgrade:
         if 17 <= self.level < 22:
             verdicts = [self.nodes[0].do("ACL", "DRYRUN", user, "TOPK.ADD", "k", "a") == b"OK" for user in SKETCH_RULES]
             check(verdicts == [True, False, False], f"the rules for top-k apply: {verdicts}")
+        if 17 <= self.level < 24:
+            verdicts = [self.nodes[0].do("ACL", "DRYRUN", user, "VREM", "k", "a") == b"OK" for user in VECTOR_RULES]
+            check(verdicts == [True, False, False], f"the rules for vector sets apply: {verdicts}")
 
     def try_to_go_back(self):
         """Too late: the old server says so, and harms nothing."""

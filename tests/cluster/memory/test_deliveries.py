@@ -42,7 +42,7 @@ TYPES = {
 FIRST = {"stream": "xgroup create k g 0 mkstream", "json": "json.set k $ [[]]"}
 # The other writes that both read and change a key. They return a number or a status.
 WITHOUT_DATA = re.compile(r"(bf|cf|cms|ft|topk|ts)\..*|.*(incr|decr).*|bitfield|setbit|pfdebug|pfmerge|delifeq|migrate|s?move|"
-                          r"renamenx|json\.(.*append|arrinsert|merge|m?set|num.*|toggle)")
+                          r"renamenx|vadd|json\.(.*append|arrinsert|merge|m?set|num.*|toggle)")
 
 
 def forms_of(kind):

@@ -22,6 +22,10 @@ static void run_dump(struct command_call *call) {
         reply_null(call->reply);
         return;
     }
+    const struct rdb_codec *codec = rdb_codec_of(call->storages, item_type(item));
+    if (call->is_node_local && codec->reply_local_dump != NULL &&
+        codec->reply_local_dump(call, item))
+        return;
     if (!work_try(call, cost_of_dump(call->storages, item))) return;
     /* Its buffer doubles as it grows, and a string is compressed into another one. */
     uint64_t size = keyspace_logical_size(call->storages, item), bytes = 2 * size;

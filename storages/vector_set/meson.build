@@ -7,5 +7,6 @@ storages_sources += files(
   'similarity.c',
   'vector_arguments.c',
   'vector_commands.c',
+  'vector_export.c',
   'vector_set.c',
 )

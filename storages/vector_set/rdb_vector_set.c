@@ -8,7 +8,7 @@
  *
  * Redis's is "vectorset". Flags follow, and with REDUCE the input dimension and the matrix. An
  * element has attributes only if they are flagged, and a counted list of integers with its links,
- * which are ignored here. The last integer is the same as ours. */
+ * which are ignored here. The last integer is the same as ours. vector_export.c writes it. */
 #include <math.h>
 
 #include "base/memory.h"
@@ -16,9 +16,9 @@
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/rdb/rdb_codec.h"
 #include "storages/core/rdb/rdb_format.h"
-#include "storages/vector_set/vector_set.h"
+#include "storages/vector_set/vector_export.h"
 
-enum { FLAG_REDUCE = 1, FLAG_ATTRIBUTES = 2 };
+enum { FLAG_REDUCE = VECTOR_SET_FLAG_REDUCE, FLAG_ATTRIBUTES = VECTOR_SET_FLAG_ATTRIBUTES };
 enum { HEAD_DIMENSION, HEAD_COUNT, HEAD_KIND, HEAD_FLAGS, HEAD_INPUT_DIMENSION, HEAD_NUMBERS };
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -191,7 +191,8 @@ static bool is_empty(const void *value) {
 static const struct rdb_form forms[] = {
     {RDB_MODULE_2, .module = {"hamokvset", 0}, .is_ours = true, .level = LEVEL_OF_VECTOR_SETS,
      .begin = begin},
-    {RDB_MODULE_2, .module = {"vectorset", 0}, .level = LEVEL_OF_VECTOR_SETS, .begin = begin},
+    [VECTOR_SET_FORM_OF_REDIS] = {RDB_MODULE_2, .module = {"vectorset", 0},
+                                  .level = LEVEL_OF_VECTOR_SETS, .begin = begin},
 };
 
 /* --- writing ---------------------------------------------------------------------------------- */
@@ -233,6 +234,7 @@ const struct rdb_codec vector_set_codec = {
     .type = ITEM_VECTOR_SET,
     .form_of = form_of,
     .write = write,
+    .reply_local_dump = vector_export_reply_dump,
     .behind_blocks = AFTER_ELEMENTS,
     .forms = forms,
     .form_count = COUNT_OF(forms),

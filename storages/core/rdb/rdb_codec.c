@@ -163,11 +163,8 @@ void rdb_write_value(const struct storages *storages, const struct item *item, s
     const void *value = rdb_value_of(item);
     void *own = codec->recut == NULL ? NULL : codec->recut(value, &storages->settings);
     if (own != NULL) value = own;
-    struct rdb_output *output = rdb_output_create(true);
+    struct rdb_output *output = rdb_output_create_payload(out);
     struct rdb_walk walk = {0};
-    output->out = out;
-    output->is_payload = true;
-    output->compress_max = RDB_PAYLOAD_COMPRESS_MAX;
     output->offset_ms = storages_offset_ms(storages);
     walk.payload_type =
         (uint8_t)(codec->payload_form_of == NULL ? codec->form_of(value)

@@ -12,6 +12,7 @@
 #include "storages/core/rdb/rdb_output.h"
 #include "storages/core/rdb/rdb_version.h"
 
+struct command_call;
 struct storages;
 struct storages_settings;
 
@@ -58,8 +59,8 @@ struct rdb_section_view {
 struct rdb_downgrade {
     const struct storages *storages;
     struct rdb_output *output;
-    bool is_for_valkey; /* Valkey 9; otherwise Redis 7.0 */
-    int64_t now_ms;     /* wall time */
+    bool is_for_valkey, is_for_redis_8; /* otherwise for Redis 7.0 */
+    int64_t now_ms;                     /* wall time */
     /* Writes the key of the current value, with this enum rdb_type. */
     void (*put_key)(struct rdb_downgrade *downgrade, uint8_t type);
     uint64_t lost_expiries;  /* out: elements that never expire in the output */
@@ -145,6 +146,10 @@ struct rdb_codec {
      * contents, if how the value came about would show otherwise; the type's class destroys it.
      * NULL: it does not. */
     void *(*recut)(const void *value, const struct storages_settings *settings);
+
+    /* For a type whose form only Hamok loads: replies to a DUMP that only this node runs, with
+     * Redis's form or an error. Returns false if DUMP is to reply with ours. Otherwise NULL. */
+    bool (*reply_local_dump)(struct command_call *call, const struct item *item);
 
     /* The lowest RDB version that holds all values of this type. It must not walk the keyspace.
      * NULL: RDB_VERSION. A DUMP payload gets its version from its type (rdb_version.h). */

@@ -37,6 +37,14 @@ struct rdb_output *rdb_output_create(bool compress) {
     return output;
 }
 
+struct rdb_output *rdb_output_create_payload(struct buffer *out) {
+    struct rdb_output *output = rdb_output_create(true);
+    output->out = out;
+    output->is_payload = true;
+    output->compress_max = RDB_PAYLOAD_COMPRESS_MAX;
+    return output;
+}
+
 void rdb_output_destroy(struct rdb_output *output) {
     if (output == NULL) return;
     rdb_loans_clear(&output->loans);

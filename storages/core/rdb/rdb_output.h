@@ -70,6 +70,8 @@ struct rdb_output {
 
 /* About 33 KiB: too large for the stack. */
 struct rdb_output *rdb_output_create(bool compress);
+/* For a DUMP payload, which is appended to `out`. */
+struct rdb_output *rdb_output_create_payload(struct buffer *out);
 void rdb_output_destroy(struct rdb_output *output); /* NULL is allowed. */
 
 /* --- loans ------------------------------------------------------------------------------------ */

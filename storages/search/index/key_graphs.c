@@ -34,7 +34,7 @@ const struct vector_kernels *key_graphs_kernels(const struct storages *storages)
     return storages->search_host == NULL ? NULL : storages->search_host->kernels;
 }
 
-static bool may_link(const struct storages *storages) {
+bool key_graphs_may_link(const struct storages *storages) {
     struct search_host *host = storages->search_host;
     return host == NULL || host->omits_graphs == NULL || !host->omits_graphs(host);
 }
@@ -64,7 +64,7 @@ static bool compact_one(struct key_graph *graph) {
 }
 
 bool key_graphs_have_work(const struct storages *storages) {
-    return storages->busy_graphs.next != NULL && may_link(storages);
+    return storages->busy_graphs.next != NULL && key_graphs_may_link(storages);
 }
 
 /* The turn passes on only between two vectors, so that few graphs hold temporary memory. */
@@ -84,7 +84,7 @@ void key_graphs_work(struct storages *storages, uint64_t units) {
 }
 
 bool key_graph_complete(struct storages *storages, struct key_graph *graph, uint64_t units) {
-    if (!may_link(storages)) return false;
+    if (!key_graphs_may_link(storages)) return false;
     note_linking(storages, true);
     for (uint64_t done = 0, spent = 1; done < units && spent > 0; done += spent)
         spent = link_some(storages, graph, units - done);

@@ -29,6 +29,8 @@ void key_graph_schedule(struct storages *storages, struct key_graph *graph, uint
 
 /* The kernels of this node, or NULL. */
 const struct vector_kernels *key_graphs_kernels(const struct storages *storages);
+/* False on a node that builds no graphs. */
+bool key_graphs_may_link(const struct storages *storages);
 bool key_graphs_have_work(const struct storages *storages);
 /* Works for about so many units, on the graphs in turns. */
 void key_graphs_work(struct storages *storages, uint64_t units);

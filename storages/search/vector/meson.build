@@ -6,6 +6,7 @@ storages_sources += files(
   'graph_saver.c',
   'graph_search.c',
   'graph_sweep.c',
+  'mutual_links.c',
   'slot_set.c',
   'vector.c',
   'vector_graph.c',

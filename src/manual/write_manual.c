@@ -186,14 +186,16 @@ static bool write_server_page(const char *path) {
         "Verify the RDB file FILE without keeping its keys. Print their number, an estimate of "
         "their memory, and the users and feeds that a restore would leave out. Function libraries "
         "are run, within --lua-memory and --memory-limit.");
-    put_item("--convert-dump IN OUT",
-             "Convert the RDB file IN for another server and write it to OUT. A dump needs this if "
-             "it has hash fields with an expiry. --for valkey keeps their expiry in the format of "
-             "Valkey 9. --for redis-7.0 drops it, for Redis 7.0 and 7.2 and Valkey 7 and 8. "
-             "--keep-modules json, bloom, search, timeseries, vectorset or all names the modules "
-             "that the server has, and "
-             "--drop-modules leaves out the keys of all others. Without search, the indexes are "
-             "left out, and the commands that create them are printed.");
+    put_item(
+        "--convert-dump IN OUT",
+        "Convert the RDB file IN for another server and write it to OUT. A dump needs this if "
+        "it has vector sets, or hash fields with an expiry. --for redis-8 keeps both, and adds "
+        "the links that Redis needs in vector sets. --for valkey keeps the expiry in the format of "
+        "Valkey 9. --for redis-7.0 drops it, for Redis 7.0 and 7.2 and Valkey 7 and 8. "
+        "--keep-modules json, bloom, search, timeseries or all names the modules that the "
+        "server has, and "
+        "--drop-modules leaves out the keys of all others. Without search, the indexes are "
+        "left out, and the commands that create them are printed.");
     put_item("--merge-dumps OUT IN...",
              "Merge the RDB files of all shards of one backup into the new file OUT, which a "
              "single group or a Redis server loads. hamok-backup --merge runs this.");

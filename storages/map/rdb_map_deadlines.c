@@ -101,7 +101,7 @@ static void put_whole_string(struct rdb_output *output, struct bytes string) {
 }
 
 bool rdb_downgrade_map(struct rdb_downgrade *downgrade, const void *map) {
-    if (!map_has_deadlines(map)) return false;
+    if (!map_has_deadlines(map) || downgrade->is_for_redis_8) return false;
     struct rdb_output *output = downgrade->output;
     struct map_pair pair;
     int64_t deadline_ms;

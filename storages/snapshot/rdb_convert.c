@@ -1,5 +1,5 @@
-/* rdb_convert.c: see rdb_convert.h. Both targets load the types of RDB 10, so each value is written
- * as in a snapshot, unless its codec's downgrade() writes it. */
+/* rdb_convert.c: see rdb_convert.h. All targets load the types of RDB 10, so each value is written
+ * as in a snapshot, unless its codec's downgrade() writes it, or it is a vector set. */
 #include "storages/snapshot/rdb_convert.h"
 
 #include "base/memory.h"
@@ -11,6 +11,7 @@
 #include "storages/search/schema/schema_set.h"
 #include "storages/snapshot/index_record.h"
 #include "storages/snapshot/rdb_file.h"
+#include "storages/vector_set/vector_export.h"
 
 struct rdb_converter {
     struct rdb_convert_options options;
@@ -58,6 +59,24 @@ static void put_key(struct rdb_downgrade *downgrade, uint8_t type) {
     converter->statistics.keys++;
 }
 
+static void put_vector_set(struct rdb_converter *converter, const struct item *item) {
+    const struct rdb_convert_options *options = &converter->options;
+    struct vector_export export = {item_value(item), options->kernels};
+    while (!vector_export_link_some(&export)) {
+        struct graph_report report = vector_graph_report(export.set->graph.graph);
+        if (options->note_linking != NULL)
+            options->note_linking(options->context, item_key_span(item), report.linked,
+                                  report.linked + report.unlinked);
+    }
+    while (!vector_export_put_some(&export, converter->output))
+        continue;
+    vector_export_clear(&export);
+}
+
+static unsigned version_for(enum rdb_target target) {
+    return target == RDB_FOR_REDIS_8 ? RDB_VERSION_FIELD_EXPIRY : RDB_VERSION;
+}
+
 static void convert_key(void *context, uint8_t db, const struct item *item) {
     struct rdb_converter *converter = context;
     const struct rdb_codec *codec = rdb_codec_of(converter->options.storages, item_type_of(item));
@@ -67,6 +86,7 @@ static void convert_key(void *context, uint8_t db, const struct item *item) {
         .downgrade = {.storages = converter->options.storages,
                       .output = converter->output,
                       .is_for_valkey = converter->options.target == RDB_FOR_VALKEY,
+                      .is_for_redis_8 = converter->options.target == RDB_FOR_REDIS_8,
                       .now_ms = converter->options.now_ms,
                       .put_key = put_key},
         .converter = converter,
@@ -78,8 +98,12 @@ static void convert_key(void *context, uint8_t db, const struct item *item) {
     converter->statistics.reduced_streams += key.downgrade.reduced_values;
     if (is_written) return;
     uint8_t type = (uint8_t)codec->form_of(value);
-    CHECK(rdb_version_of_type(type) == RDB_VERSION);
+    CHECK(rdb_version_of_type(type) <= version_for(converter->options.target));
     put_key(&key.downgrade, type);
+    if (codec->type == ITEM_VECTOR_SET) {
+        put_vector_set(converter, item);
+        return;
+    }
     struct rdb_walk walk = {0};
     for (bool is_last = false; !is_last; rdb_output_drain(converter->output))
         is_last = codec->write(converter->output, value, &walk);
@@ -123,8 +147,9 @@ void rdb_converter_destroy(struct rdb_converter *converter) {
 }
 
 static void put_header(struct rdb_converter *converter) {
-    bool is_valkey = converter->options.target == RDB_FOR_VALKEY;
-    rdb_put_header(converter->output, is_valkey ? RDB_VERSION_VALKEY : RDB_VERSION);
+    enum rdb_target target = converter->options.target;
+    rdb_put_header(converter->output,
+                   target == RDB_FOR_VALKEY ? RDB_VERSION_VALKEY : version_for(target));
     converter->has_header = true;
 }
 

@@ -1,9 +1,9 @@
-/* rdb_convert.h: rewrites any RDB file that we can import into one that Valkey or Redis 7.0 loads.
+/* rdb_convert.h: rewrites any RDB file that we can import into one that Valkey or Redis loads.
  *
- * Valkey refuses Redis's type for hashes with field expiry, and Redis 7.0 has no field expiry. The
- * input is converted key by key, so memory depends on the largest value and not on the file. Keys,
- * their expiry and function libraries are kept, and search indexes on request. Users, settings and
- * eviction data are not.
+ * Valkey refuses Redis's type for hashes with field expiry, and Redis 7.0 has no field expiry.
+ * Redis 8 needs the links of vector sets. The input is converted key by key, so memory depends on
+ * the largest value and not on the file. Keys, their expiry and function libraries are kept, and
+ * search indexes on request. Users, settings and eviction data are not.
  *
  * Pure. */
 #pragma once
@@ -12,8 +12,9 @@
 #include "storages/snapshot/rdb_read.h"
 
 struct storages;
+struct vector_kernels;
 
-enum rdb_target { RDB_FOR_VALKEY, RDB_FOR_REDIS_7_0 };
+enum rdb_target { RDB_FOR_VALKEY, RDB_FOR_REDIS_7_0, RDB_FOR_REDIS_8 };
 
 struct rdb_convert_options {
     enum rdb_target target;
@@ -26,6 +27,9 @@ struct rdb_convert_options {
     bool is_relaxed;
     void (*drop)(void *context, const char *module, uint8_t db, const struct bytes *key);
     void (*drop_index)(void *context, struct bytes name, struct bytes problem);
+    /* Called about ten times a second while a vector set is linked. Both may be NULL. */
+    void (*note_linking)(void *context, struct bytes key, uint64_t linked, uint64_t count);
+    const struct vector_kernels *kernels;
     void *context;
 };
 

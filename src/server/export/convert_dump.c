@@ -15,6 +15,7 @@
 #include "src/server/os/open_file.h"
 #include "src/server/peer/identity.h"
 #include "src/server/persistence/import.h"
+#include "src/server/search/search_setup.h"
 #include "storages/core/command/module_table.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/rdb/rdb_version.h"
@@ -24,7 +25,7 @@
 
 #define OPTION "--convert-dump"
 
-enum { PIECE_SIZE = 1 << 20 };
+enum { PIECE_SIZE = 1 << 20, PROGRESS_US = 5 * 1000 * 1000 };
 
 static const struct target {
     const char *option, *server;
@@ -32,6 +33,7 @@ static const struct target {
 } targets[] = {
     {"valkey", "Valkey 9", RDB_FOR_VALKEY},
     {"redis-7.0", "Redis 7.0", RDB_FOR_REDIS_7_0},
+    {"redis-8", "Redis 8", RDB_FOR_REDIS_8},
 };
 
 struct conversion {
@@ -40,6 +42,7 @@ struct conversion {
     bool drops_modules, is_relaxed;
     int64_t kept_modules;
     int fd; /* of the input */
+    uint64_t next_progress_us;
     struct storages *storages;
     struct rdb_converter *converter;
 };
@@ -75,6 +78,18 @@ static bool parse_options(struct conversion *conversion, int count, char **argum
     return true;
 }
 
+/* Redis 8 always has vector sets, and Valkey never. */
+static bool settle_vector_sets(struct conversion *conversion, struct buffer *error) {
+    int64_t *kept = &conversion->kept_modules;
+    if (conversion->target->format == RDB_FOR_REDIS_8) *kept |= MODULE_VECTOR_SETS;
+    if (conversion->target->format != RDB_FOR_VALKEY) return true;
+    if (*kept == MODULES_ALL) *kept &= ~MODULE_VECTOR_SETS;
+    if ((*kept & MODULE_VECTOR_SETS) == 0) return true;
+    buffer_append_format(error, "Valkey has no vector sets: convert --for redis-8, or remove "
+                                "vectorset from --keep-modules and add --drop-modules");
+    return false;
+}
+
 static bool parse(struct conversion *conversion, int count, char **arguments,
                   struct buffer *error) {
     bool has_form = count >= 5 && strcmp(arguments[0], OPTION) == 0 &&
@@ -85,11 +100,12 @@ static bool parse(struct conversion *conversion, int count, char **arguments,
         conversion->input = arguments[1];
         conversion->output = arguments[2];
         conversion->target = &targets[i];
-        return true;
+        return settle_vector_sets(conversion, error);
     }
-    buffer_append_format(error, "usage: hamok-server " OPTION " IN OUT --for valkey|redis-7.0 "
-                                "[--keep-modules json|bloom|search|timeseries|vectorset|all] "
-                                "[--drop-modules] [--rdb-version-check strict]");
+    buffer_append_format(error,
+                         "usage: hamok-server " OPTION " IN OUT --for valkey|redis-7.0|redis-8 "
+                         "[--keep-modules json|bloom|search|timeseries|all] [--drop-modules] "
+                         "[--rdb-version-check strict]");
     return false;
 }
 
@@ -104,8 +120,8 @@ static const char *const remedies[] = {
     [RDB_REMEDY_DROP_MODULES] = ": add --drop-modules to leave it out",
     [RDB_REMEDY_RELAX_VERSION] = ": remove --rdb-version-check strict to try it anyway",
     [RDB_REMEDY_KEEP_MODULE] =
-        (": add --keep-modules json, bloom, timeseries, vectorset or all if the target has the "
-         "module, or add --drop-modules to leave it out"),
+        (": add --keep-modules json, bloom, timeseries or all if the target has the "
+         "module, use --for redis-8 for vector sets, or add --drop-modules to leave it out"),
     [RDB_REMEDY_SAVE_AGAIN] =
         (": " RDB_SAVE_AGAIN_TEXT "; or add --drop-modules to leave them out"),
     [RDB_REMEDY_DELETE_KEY] = (": " RDB_DELETE_KEY_TEXT),
@@ -170,6 +186,19 @@ static void print_dropped_index(void *context, struct bytes name, struct bytes p
     print_line(&line);
 }
 
+static void print_linking(void *context, struct bytes key, uint64_t linked, uint64_t count) {
+    struct conversion *conversion = context;
+    if (clock_us() < conversion->next_progress_us) return;
+    conversion->next_progress_us = clock_us() + PROGRESS_US;
+    struct buffer line = {0};
+    buffer_append_format(&line, "Linking the vector set ");
+    config_print_quoted(&line, key);
+    buffer_append_format(&line, ": %llu of %llu vectors.", (unsigned long long)linked,
+                         (unsigned long long)count);
+    print_line(&line);
+    (void)fflush(stdout);
+}
+
 /* As redis-cli reads it. */
 static void print_command(const char *name, const struct bytes *args, uint32_t count) {
     struct buffer line = {0};
@@ -224,7 +253,10 @@ static bool run(struct conversion *conversion, struct buffer *error) {
                                       .kept_modules = (unsigned)conversion->kept_modules,
                                       .is_relaxed = conversion->is_relaxed,
                                       .drop = conversion->drops_modules ? print_dropped : NULL,
-                                      .drop_index = print_dropped_index});
+                                      .drop_index = print_dropped_index,
+                                      .note_linking = print_linking,
+                                      .kernels = search_choose_kernels(),
+                                      .context = conversion});
     return export_file_replace(&file, produce, conversion, error);
 }
 
@@ -250,7 +282,8 @@ static void print_result(const struct conversion *conversion) {
         printf("Dropped the expiry of %llu hash fields: %s keeps them until they are deleted.\n",
                (unsigned long long)statistics.field_expiries, server);
     if (statistics.reduced_streams > 0)
-        printf("%llu streams use idempotent XADD or XNACK, which %s lacks: it ignores their IDMP "
+        printf("%llu streams use idempotent XADD or XNACK, which the file cannot carry: %s ignores "
+               "their IDMP "
                "records, and shows NACKed entries under a consumer with an empty name.\n",
                (unsigned long long)statistics.reduced_streams, server);
     print_indexes(conversion);

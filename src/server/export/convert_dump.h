@@ -1,5 +1,5 @@
-/* convert_dump.h: hamok-server --convert-dump IN OUT --for valkey|redis-7.0. It works offline, on
- * files only; storages/snapshot/rdb_convert.h does the conversion. */
+/* convert_dump.h: hamok-server --convert-dump IN OUT --for valkey|redis-7.0|redis-8. It works
+ * offline, on files only; storages/snapshot/rdb_convert.h does the conversion. */
 #pragma once
 
 #include <stdbool.h>

@@ -81,7 +81,7 @@ static bool awaits_graphs(void *driver) {
     return server->indexes.awaits_graphs;
 }
 
-static const struct vector_kernels *choose_kernels(void) {
+const struct vector_kernels *search_choose_kernels(void) {
 #if defined(__x86_64__)
     /* Clang 14 does not know F16C by name. */
     unsigned eax, ebx, ecx, edx;
@@ -95,7 +95,7 @@ static const struct vector_kernels *choose_kernels(void) {
 struct search_config search_setup(const struct config *config) {
     /* Not with `local`, because any client may create an index. */
     bool is_debug_allowed = CONFIG_NUMBER(config, ENABLE_DEBUG_COMMAND) == 1;
-    return (struct search_config){.kernels = choose_kernels(),
+    return (struct search_config){.kernels = search_choose_kernels(),
                                   .has_room = has_room,
                                   .may_grow = may_grow,
                                   .awaits_graphs = awaits_graphs,

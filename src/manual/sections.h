@@ -523,8 +523,9 @@
         "A Redis replica counts for min-replicas-to-write for this many seconds after its last "   \
         "acknowledgement. 0 turns min-replicas-to-write off.")                                     \
     DIRECTIVE(REPLICA_MODULES,                                                                     \
-        "The modules that all Redis replicas of this node have: json, bloom, search, timeseries "  \
-        "or all. The node refuses a replica while the data needs a module that is not listed.")                \
+        "The modules that all Redis replicas of this node have: json, bloom, search, timeseries, " \
+        "vectorset or all. The node refuses a replica while the data needs a module that is not "  \
+        "listed.")                                                                                 \
     DIRECTIVE(REPL_CHECK_FEATURES,                                                                 \
         "Whether to refuse a Redis replica that may be too old for the data, such as hash "        \
         "fields with an expiry. Set it to no for Redis 7.4, which cannot be told from 7.0.")       \

@@ -2,13 +2,17 @@
  * it to the output, unless `drops` is set. After an error they do nothing and return 0. */
 #include "storages/snapshot/rdb_transcode.h"
 
+#include "storages/core/command/levels.h"
+#include "storages/core/rdb/rdb_codec.h"
 #include "storages/core/rdb/rdb_dump.h"
 #include "storages/core/rdb/rdb_format.h"
 #include "storages/core/rdb/rdb_module.h"
 #include "storages/snapshot/rdb_file.h"
 #include "storages/snapshot/rdb_outline.h"
+#include "storages/vector_set/vector_export.h"
 
 enum { STREAM_ID_SIZE = 16, TIME_SIZE = 8, SCORE_SIZE = 8 };
+enum { LOADING_STEPS_PER_FIELD = 1 << 16, COPIES_OF_STRING = 3 };
 
 struct transcoder {
     const struct rdb_pipe *pipe;
@@ -19,6 +23,11 @@ struct transcoder {
     struct buffer out;
     bool drops;
     enum error error;
+
+    const struct rdb_linking *linking; /* NULL for Valkey */
+    /* The beginning of a key that may be a vector set. AUX fields have to precede it. */
+    struct buffer held;
+    bool holds;
 };
 
 /* --- bytes ------------------------------------------------------------------------------------ */
@@ -54,6 +63,16 @@ static void read_piece(struct transcoder *coder) {
     coder->unsummed = coder->unread.data;
 }
 
+static struct buffer *destination(struct transcoder *coder) {
+    return coder->holds ? &coder->held : &coder->out;
+}
+
+static void release_held(struct transcoder *coder) {
+    if (coder->held.size > 0) buffer_append_bytes(&coder->out, buffer_bytes(&coder->held));
+    coder->held.size = 0;
+    coder->holds = false;
+}
+
 /* Also copies them to `into`, unless that is NULL. */
 static void pass_bytes(struct transcoder *coder, uint64_t size, uint8_t *into) {
     for (uint64_t done = 0; done < size;) {
@@ -62,7 +81,7 @@ static void pass_bytes(struct transcoder *coder, uint64_t size, uint8_t *into) {
         struct bytes part = bytes_slice(coder->unread, 0, size - done);
         coder->unread = bytes_slice(coder->unread, part.size, SIZE_MAX);
         if (into != NULL) memcpy(into + done, part.data, part.size);
-        if (!coder->drops) buffer_append_bytes(&coder->out, part);
+        if (!coder->drops) buffer_append_bytes(destination(coder), part);
         done += part.size;
     }
 }
@@ -105,6 +124,80 @@ static void pass_string(struct transcoder *coder) {
         size = 1u << form; /* an integer */
     }
     pass_bytes(coder, size, NULL);
+}
+
+/* --- vector sets ------------------------------------------------------------------------------ */
+
+static void keep_alive(struct transcoder *coder) {
+    rdb_put_aux(coder->output, BYTES("hamok-linking"), BYTES(""));
+    flush(coder);
+}
+
+/* Gives the loader the bytes that it has left in `window`, and the rest of a piece. */
+static void refill(struct transcoder *coder, struct rdb_input *input, struct buffer *window) {
+    window->size = (size_t)(input->end - input->at);
+    if (window->size > 0) memmove(window->data, input->at, window->size);
+    if (coder->unread.size == 0) read_piece(coder);
+    if (!is_good(coder)) return;
+    buffer_append_bytes(window, coder->unread);
+    coder->unread = bytes_of(coder->unread.data + coder->unread.size, 0);
+    input->at = window->data;
+    input->end = window->data + window->size;
+}
+
+static void load_set(struct transcoder *coder, struct rdb_loader *loader) {
+    struct rdb_input *input = loader->input;
+    struct buffer window = {0};
+    enum rdb_progress progress = RDB_NEED_MORE;
+    for (uint64_t steps = 1; progress != RDB_DONE && is_good(coder);) {
+        if (progress == RDB_NEED_MORE) refill(coder, input, &window);
+        uint64_t size = loader->value == NULL ? 0 : vector_export_memory(loader->value);
+        uint64_t max = coder->linking->memory_max;
+        input->unpack_room = size > max ? 0 : (max - size) / COPIES_OF_STRING;
+        if (size > max || (input->in_string && input->string.size > input->unpack_room))
+            fail(coder, ERROR_FULL);
+        if (!is_good(coder)) break;
+        progress = loader->step(loader);
+        if (progress == RDB_FAILED)
+            fail(coder, input->error == ERROR_FULL ? ERROR_FULL : ERROR_MALFORMED);
+        if (progress == RDB_GO_ON && steps++ % LOADING_STEPS_PER_FIELD == 0) keep_alive(coder);
+    }
+    if (is_good(coder) && rdb_loader_is_empty(loader)) fail(coder, ERROR_MALFORMED);
+    if (is_good(coder)) {
+        size_t unused = (size_t)(input->end - input->at);
+        coder->unread = bytes_of(coder->unread.data - unused, unused);
+    }
+    buffer_clear(&window);
+}
+
+static void put_set(struct transcoder *coder, struct vector_set *set) {
+    struct vector_export export = {set, coder->linking->kernels};
+    do
+        keep_alive(coder);
+    while (is_good(coder) && !vector_export_link_some(&export));
+    release_held(coder);
+    while (is_good(coder) && !vector_export_put_some(&export, coder->output))
+        if (coder->out.size >= RDB_PIECE) flush(coder);
+    vector_export_clear(&export);
+}
+
+/* `held` has the module's id from `id_at` on. Returns false if that is not a vector set's. */
+static bool rewrite_vector_set(struct transcoder *coder, size_t id_at) {
+    if (!coder->holds || !is_good(coder)) return false;
+    struct rdb_input input = {.at = coder->held.data + id_at,
+                              .end = coder->held.data + coder->held.size,
+                              .is_limited = true};
+    struct rdb_loader loader = {.input = &input,
+                                .storages = coder->linking->storages,
+                                .source = {.version = RDB_VERSION, .level = LEVEL_NEWEST}};
+    if (!rdb_loader_begin_type(&loader, RDB_MODULE_2) || loader.codec != &vector_set_codec)
+        return false;
+    coder->held.size = id_at;
+    load_set(coder, &loader);
+    rdb_input_clear(&input);
+    if (is_good(coder)) put_set(coder, loader.value);
+    rdb_loader_clear(&loader);
+    return true;
 }
 
 /* --- values ----------------------------------------------------------------------------------- */
@@ -160,7 +253,10 @@ static void pass_stream(struct transcoder *coder) {
 
 /* The fields are tagged, so this works for every module. Our codecs write only these three tags. */
 static void pass_module_value(struct transcoder *coder) {
+    size_t id_at = coder->held.size;
     pass_length(coder); /* the module's id */
+    if (rewrite_vector_set(coder, id_at)) return;
+    release_held(coder);
     for (uint64_t tag; (tag = pass_length(coder)) != RDB_TAG_END && is_good(coder);) {
         if (tag == RDB_TAG_UNSIGNED)
             pass_length(coder);
@@ -173,9 +269,19 @@ static void pass_module_value(struct transcoder *coder) {
     }
 }
 
+static void pass_expiring_field(struct transcoder *coder) {
+    pass_length(coder);
+    pass_pair(coder);
+}
+
 /* Redis has the expiry before a field: 0 for none, else 1 + its distance from the earliest one.
  * Valkey has it after the value: -1 for none. */
 static void rewrite_expiring_hash(struct transcoder *coder) {
+    if (coder->linking != NULL) {
+        pass_bytes(coder, TIME_SIZE, NULL);
+        pass_each(coder, pass_expiring_field);
+        return;
+    }
     coder->drops = true;
     uint64_t earliest_ms = pass_fixed(coder, TIME_SIZE);
     coder->drops = false;
@@ -232,9 +338,12 @@ static bool pass_next(struct transcoder *coder) {
     coder->drops = true;
     uint8_t opcode = (uint8_t)pass_fixed(coder, 1);
     coder->drops = opcode == RDB_AUX;
+    coder->holds = coder->linking != NULL && (opcode == RDB_DEADLINE_MS || opcode == RDB_MODULE_2);
+    if (!coder->holds) release_held(coder);
+    bool is_renumbered = opcode == RDB_HASH_DEADLINES && coder->linking == NULL;
     if (!coder->drops)
-        rdb_put_byte(coder->output,
-                     opcode == RDB_HASH_DEADLINES ? RDB_VALKEY_HASH_DEADLINES : opcode);
+        buffer_append_byte(destination(coder),
+                           (char)(is_renumbered ? RDB_VALKEY_HASH_DEADLINES : opcode));
     switch (opcode) {
     case RDB_EOF:
         return false;
@@ -272,12 +381,13 @@ static void replace_checksum(struct transcoder *coder) {
     flush(coder);
 }
 
-enum error rdb_transcode_for_valkey(const struct rdb_pipe *pipe,
-                                    const struct effects_state *effects) {
-    struct transcoder coder = {.pipe = pipe, .output = rdb_output_create(false), .drops = true};
+static enum error transcode(struct transcoder coder, unsigned version,
+                            const struct effects_state *effects) {
+    coder.output = rdb_output_create(false);
+    coder.drops = true;
     crc64_init(&coder.crc);
     rdb_begin_piece(coder.output, &coder.out);
-    rdb_put_header(coder.output, RDB_VERSION_VALKEY);
+    rdb_put_header(coder.output, version);
     rdb_put_stream_position(coder.output, effects);
     pass_bytes(&coder, RDB_HEADER_SIZE, NULL);
     while (pass_next(&coder))
@@ -285,5 +395,17 @@ enum error rdb_transcode_for_valkey(const struct rdb_pipe *pipe,
     replace_checksum(&coder);
     rdb_output_destroy(coder.output);
     buffer_clear(&coder.out);
+    buffer_clear(&coder.held);
     return coder.error;
+}
+
+enum error rdb_transcode_for_valkey(const struct rdb_pipe *pipe,
+                                    const struct effects_state *effects) {
+    return transcode((struct transcoder){.pipe = pipe}, RDB_VERSION_VALKEY, effects);
+}
+
+enum error rdb_transcode_for_redis(const struct rdb_pipe *pipe, const struct rdb_outline *outline,
+                                   const struct rdb_linking *linking) {
+    return transcode((struct transcoder){.pipe = pipe, .linking = linking}, outline->version,
+                     &outline->effects);
 }

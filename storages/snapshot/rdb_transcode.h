@@ -1,9 +1,10 @@
-/* rdb_transcode.h: rewrites a snapshot for a Valkey replica, in constant memory.
+/* rdb_transcode.h: rewrites a snapshot for a replica that cannot load it as it is.
  *
  * Valkey loads every type that a snapshot has, except for hashes with field expiry. So those are
- * rewritten field by field, AUX fields are dropped, and all other bytes are copied. No value is
- * decoded or validated: for files from elsewhere, use rdb_convert.h. Expired keys and fields are
- * kept, because the replication stream deletes them.
+ * rewritten field by field, AUX fields are dropped, and all other bytes are copied. For Redis, each
+ * vector set is loaded, linked and written instead. No other value is held in memory, decoded or
+ * validated: for files from elsewhere, use rdb_convert.h. Expired keys and fields are kept, because
+ * the replication stream deletes them.
  *
  * Pure. */
 #pragma once
@@ -12,6 +13,9 @@
 #include "base/error.h"
 
 struct effects_state;
+struct rdb_outline;
+struct storages;
+struct vector_kernels;
 
 /* Both functions may block. They return false to stop the work. */
 struct rdb_pipe {
@@ -25,3 +29,15 @@ struct rdb_pipe {
  * ERROR_MALFORMED or ERROR_CHECKSUM. The output gets its checksum only if the input's is right. */
 enum error rdb_transcode_for_valkey(const struct rdb_pipe *pipe,
                                     const struct effects_state *effects) MUST_USE;
+
+struct rdb_linking {
+    const struct vector_kernels *kernels; /* may be NULL */
+    struct storages *storages;            /* empty; lent for its codecs and its hash seed */
+    uint64_t memory_max;                  /* bytes, for one vector set */
+};
+
+/* The same for Redis 8, and ERROR_FULL if a vector set needs too much memory. While it links, it
+ * writes about ten AUX fields a second, so that the replica does not time out and the pipe can stop
+ * the work. */
+enum error rdb_transcode_for_redis(const struct rdb_pipe *pipe, const struct rdb_outline *outline,
+                                   const struct rdb_linking *linking) MUST_USE;

@@ -62,6 +62,7 @@ static bool add_capability(struct replconf *replconf, struct bytes name, struct 
     replconf->has_modules |= is_word(name, REPLCONF_CAPA_MODULES);
     replconf->has_search |= is_word(name, REPLCONF_CAPA_SEARCH);
     replconf->has_time_series |= is_word(name, REPLCONF_CAPA_TIME_SERIES);
+    replconf->has_vector_sets |= is_word(name, REPLCONF_CAPA_VECTOR_SETS);
     return true;
 }
 
@@ -139,7 +140,8 @@ static unsigned needs_of_version(const struct replconf *replconf) {
     const unsigned of_valkey = 1U << EFFECTS_NEED_VALKEY_LIBRARY;
     if (replconf->valkey_major >= VALKEY_MAJOR_OF_FIELD_EXPIRY) return of_valkey | field_expiry;
     if (replconf->valkey_major != 0) return of_valkey;
-    return replconf->is_redis_8 ? field_expiry | 1U << EFFECTS_NEED_REDIS_8_STREAMS : 0;
+    if (!replconf->is_redis_8) return 0;
+    return field_expiry | 1U << EFFECTS_NEED_REDIS_8_STREAMS | 1U << EFFECTS_NEED_VECTOR_SETS;
 }
 
 /* A client that is no server applies nothing, so it gets everything. */
@@ -149,6 +151,8 @@ unsigned replconf_supported_needs(const struct replconf *replconf) {
     if (is_tool) return (1U << EFFECTS_NEEDS) - 1;
     unsigned modules = (replconf->has_modules ? MODULE_JSON | MODULE_BLOOM : 0) |
                        (replconf->has_search ? MODULE_SEARCH : 0) |
-                       (replconf->has_time_series ? MODULE_TIME_SERIES : 0);
-    return needs_of_version(replconf) | effects_needs_of_modules(modules);
+                       (replconf->has_time_series ? MODULE_TIME_SERIES : 0) |
+                       (replconf->has_vector_sets ? MODULE_VECTOR_SETS : 0);
+    return needs_of_version(replconf) | effects_needs_of_modules(modules) |
+           (replconf->has_vector_sets ? 1U << EFFECTS_NEED_OWN_FORM : 0);
 }

@@ -10,6 +10,7 @@ enum { REPLCONF_HOST_SIZE = 256 };
 /* With this one, it declares that it has search indexes. */
 #define REPLCONF_CAPA_SEARCH "hamok-search"
 #define REPLCONF_CAPA_TIME_SERIES "hamok-timeseries"
+#define REPLCONF_CAPA_VECTOR_SETS "hamok-vectorset" /* in our form, without links */
 
 /* The contents of the RDB file (rdb-filter-only). */
 enum replconf_filter { FILTER_NONE, FILTER_FUNCTIONS, FILTER_EMPTY };
@@ -24,6 +25,7 @@ struct replconf {                  /* zeroed: nothing was declared */
     bool has_modules;              /* capa REPLCONF_CAPA_MODULES */
     bool has_search;               /* capa REPLCONF_CAPA_SEARCH */
     bool has_time_series;          /* capa REPLCONF_CAPA_TIME_SERIES */
+    bool has_vector_sets;          /* capa REPLCONF_CAPA_VECTOR_SETS */
     uint32_t valkey_major;         /* version, which only Valkey sends; otherwise 0 */
     bool is_rdb_only;
     enum replconf_filter filter;
@@ -44,5 +46,5 @@ enum replconf_result replconf_parse(struct replconf *replconf, const struct byte
 bool replconf_is_server(const struct replconf *replconf);
 
 /* The effects that the handshake shows the replica to support, as a mask of 1 << enum effects_need.
- * Redis and Valkey do not declare their modules. */
+ * Redis and Valkey do not declare their modules, but vector sets are a part of Redis 8. */
 unsigned replconf_supported_needs(const struct replconf *replconf);

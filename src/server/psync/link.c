@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "src/lua/runner.h"
+#include "src/replica/search/search.h"
 #include "src/replica/state/availability.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/os/file_access.h"
@@ -17,6 +18,7 @@
 #include "storages/core/command/module_table.h"
 #include "storages/core/rdb/rdb_codec.h"
 #include "storages/search/schema/schema_set.h"
+#include "storages/vector_set/vector_export.h"
 
 enum {
     PIECE_SIZE = OUTPUT_LIMIT_MIN_BYTES, /* so that the limits of ordinary clients never apply */
@@ -39,9 +41,10 @@ static struct storages *storages_of(const struct psync_link *link) {
 /* repl-check-features is about the replica's version, and implies no module. */
 static unsigned supported_needs(const struct psync_link *link) {
     const struct config *config = &server_of(link)->config;
-    unsigned needs = replconf_supported_needs(&link->replconf) |
-                     effects_needs_of_modules((unsigned)CONFIG_NUMBER(config, REPLICA_MODULES));
-    if (!CONFIG_IS_ON(config, REPL_CHECK_FEATURES)) needs |= ~effects_needs_of_modules(MODULES_ALL);
+    unsigned listed = (unsigned)CONFIG_NUMBER(config, REPLICA_MODULES);
+    if (link->replconf.valkey_major != 0) listed &= ~(unsigned)MODULE_VECTOR_SETS;
+    unsigned needs = replconf_supported_needs(&link->replconf) | effects_needs_of_modules(listed);
+    if (!CONFIG_IS_ON(config, REPL_CHECK_FEATURES)) needs |= (1U << EFFECTS_NEED_JSON) - 1;
     return needs;
 }
 
@@ -53,7 +56,9 @@ static bool awaits_reply(const struct psync_link *link) {
 
 static void end_transfer(struct psync_link *link) {
     if (link->transfer == NULL) return;
-    server_of(link)->psync_links->transfer_count--;
+    struct psync_links *links = server_of(link)->psync_links;
+    links->transfer_count--;
+    if (links->linking == link) links->linking = NULL;
     ev_io_stop(server_of(link)->loop, &link->transfer_watcher);
     rdb_transfer_destroy(link->transfer);
     link->transfer = NULL;
@@ -273,10 +278,56 @@ static bool refuse_modules(struct psync_link *link, unsigned needs) {
     unsigned missing = effects_modules_of_needs(needs & ~supported_needs(link));
     if (missing == 0) return false;
     unsigned first = (unsigned)__builtin_ctz(missing);
-    link_fail(link, "the data has %s; if the replica has it, add %s to replica-modules",
-              effects_need_text((enum effects_need)(EFFECTS_NEED_JSON + first)),
-              module_row_at(first)->name);
+    const char *text = effects_need_text((enum effects_need)(EFFECTS_NEED_JSON + first));
+    if ((missing & MODULE_VECTOR_SETS) != 0 && link->replconf.valkey_major != 0)
+        link_fail(link, "the data has %s", effects_need_text(EFFECTS_NEED_VECTOR_SETS));
+    else
+        link_fail(link, "the data has %s; if the replica has it, add %s to replica-modules", text,
+                  module_row_at(first)->name);
     return true;
+}
+
+/* Redis would skip such a RESTORE without telling us. */
+static bool refuse_own_form(struct psync_link *link, unsigned needs) {
+    if ((needs & ~supported_needs(link) & 1U << EFFECTS_NEED_OWN_FORM) == 0) return false;
+    link_fail(link, "the stream has %s, which Redis can get only in a full sync",
+              effects_need_text(EFFECTS_NEED_OWN_FORM));
+    return true;
+}
+
+/* Whether the file may have vector sets that the replica needs in Redis's form. Backups stay as
+ * they are. Without an EOF mark, the length of the file must be known in advance. */
+static bool file_needs_links(const struct psync_link *link, const struct effects_state *effects) {
+    const struct replconf *replconf = &link->replconf;
+    if (replconf->is_rdb_only || replconf->has_vector_sets || !replconf->accepts_eof_mark ||
+        replconf->valkey_major != 0)
+        return false;
+    unsigned needs = effects_needs_after(effects, link->checked_offset);
+    return link->had_vector_sets || (needs & 1U << EFFECTS_NEED_VECTOR_SETS) != 0;
+}
+
+static bool needs_links(const struct psync_link *link) {
+    return file_needs_links(link, storages_effects_state(storages_of(link)));
+}
+
+static uint64_t memory_for_links(struct server *server) {
+    process_memory_measure(server);
+    int64_t room = server_spare_memory(server) - (int64_t)memory_reserve(server->process_memory);
+    return room > 0 ? (uint64_t)room : 0;
+}
+
+/* Finding the largest set walks the keys, so it is avoided while much memory is free. A transfer
+ * that is running will free its copy before the next one starts. */
+static bool refuse_links(struct psync_link *link) {
+    if (!needs_links(link)) return false;
+    struct server *server = server_of(link);
+    uint64_t room = memory_for_links(server);
+    if (replica_search_graphs_crashed(server->replica))
+        link_fail(link, "linking vectors has crashed this node: attach the replica to another one");
+    else if (server->psync_links->linking == NULL && room / 4 < server_counted_memory(server) &&
+             room < vector_export_most_memory(storages_of(link)))
+        link_fail(link, TRANSFER_LACKS_MEMORY);
+    return link->state == LINK_ENDING;
 }
 
 /* A Redis would delete its data, and then fail to load the file. */
@@ -305,6 +356,8 @@ static void request_snapshot(struct psync_link *link) {
     if (refuse_libraries(link)) return;
     if (refuse_modules(link, effects_needs_of_modules(modules_in_use(storages_of(link))))) return;
     link->checked_offset = storages_effects_state(storages_of(link))->offset;
+    link->had_vector_sets = (modules_in_use(storages_of(link)) & MODULE_VECTOR_SETS) != 0;
+    if (refuse_links(link)) return;
     struct replica_snapshot_status status = replica_snapshot_status(server->replica);
     link->snapshot_index = replica_applied_index(server->replica);
     link->snapshots_before = saver_figures(server->saver)->started;
@@ -365,22 +418,27 @@ static void take_over(struct psync_link *link, uint64_t now_us) {
 }
 
 static enum rdb_transfer_format format_of(const struct psync_link *link) {
+    if (needs_links(link)) return TRANSFER_WITH_LINKS;
     if (link->replconf.valkey_major != 0 && link->replconf.accepts_eof_mark)
         return TRANSFER_FOR_VALKEY;
     bool is_backup = link->replconf.is_rdb_only && link->request.may_read_users;
     return is_backup ? TRANSFER_UNCHANGED : TRANSFER_DATA_ONLY;
 }
 
-/* At the limit, the link stays in its state and tries again. */
+/* Only one transfer at a time holds a vector set. At a limit, the link stays in its state and tries
+ * again. */
 static void start_transfer(struct psync_link *link, const char *path) {
     struct psync_links *links = server_of(link)->psync_links;
-    if (links->transfer_count == TRANSFERS_MAX) return;
-    link->transfer = rdb_transfer_start(path, format_of(link));
+    bool has_links = needs_links(link);
+    if (links->transfer_count == TRANSFERS_MAX || (has_links && links->linking != NULL)) return;
+    link->transfer = rdb_transfer_start(path, format_of(link),
+                                        has_links ? memory_for_links(server_of(link)) : 0);
     if (link->transfer == NULL) {
         link_fail(link, "can't start the transfer: %s", strerror(errno));
         return;
     }
     links->transfer_count++;
+    if (has_links) links->linking = link;
     ev_io_set(&link->transfer_watcher, rdb_transfer_descriptor(link->transfer), EV_READ);
     link->state = LINK_OPENING;
 }
@@ -433,6 +491,11 @@ static bool accept_file(struct psync_link *link) {
      * key or index in it either existed at the request, or has an effect since. */
     if (refuse_modules(link, effects_needs_after(&outline->effects, link->checked_offset)))
         return false;
+    if (server_of(link)->psync_links->linking != link &&
+        file_needs_links(link, &outline->effects)) {
+        link_fail(link, "a vector set was added while the snapshot was being opened");
+        return false;
+    }
     if (link->cursor != NULL) {
         uint64_t offset = backlog_cursor_offset(link->cursor);
         if (strcmp(outline->effects.id, link->id) != 0 || outline->effects.offset < offset ||
@@ -479,7 +542,8 @@ static void fill_from_transfer(struct psync_link *link, struct buffer *output, u
 static void fill_from_backlog(struct psync_link *link, struct buffer *output) {
     const struct effects_state *effects = storages_effects_state(storages_of(link));
     uint64_t offset = backlog_cursor_offset(link->cursor);
-    if (refuse_modules(link, effects_needs_after(effects, offset)) ||
+    unsigned needs = effects_needs_after(effects, offset);
+    if (refuse_modules(link, needs) || refuse_own_form(link, needs) ||
         refuse_unsupported(link,
                            resync_unsupported_effects(effects, offset, supported_needs(link))))
         return;
@@ -579,6 +643,8 @@ bool link_tend(struct psync_link *link, uint64_t now_us) {
     enum link_state before = link->state;
     if (link->cursor != NULL) check_cursor(link, now_us);
     check_timeout(link, now_us);
+    if (client->server->psync_links->linking == link && server_is_short_of_memory(client->server))
+        link_fail(link, TRANSFER_LACKS_MEMORY);
     if (link->state == LINK_REQUESTED && link->request.is_failover)
         take_over(link, now_us);
     else if (link->state == LINK_REQUESTED)

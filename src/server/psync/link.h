@@ -50,6 +50,7 @@ struct psync_link {
     uint64_t snapshots_before; /* how many had been started, and had failed, at the request */
     uint64_t failures_before;
     uint64_t checked_offset; /* the stream's, when the stored modules were checked */
+    bool had_vector_sets;    /* at that time */
 
     struct rdb_transfer *transfer;
     struct ev_io transfer_watcher;
@@ -76,8 +77,9 @@ struct link_failure {
 /* What the links of a node share: server->psync_links. */
 struct psync_links {
     struct psync_link *first;
-    uint32_t transfer_count; /* links that have a transfer */
-    bool uses_copy;          /* saver_release_copy() is due when there is none */
+    uint32_t transfer_count;          /* links that have a transfer */
+    const struct psync_link *linking; /* the one with TRANSFER_WITH_LINKS, or NULL */
+    bool uses_copy;                   /* saver_release_copy() is due when there is none */
     struct fork_guard fork_guard;
     struct link_failure last_failure;
 };

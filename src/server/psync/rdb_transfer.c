@@ -17,6 +17,8 @@
 #include "src/server/os/priority.h"
 #include "src/server/os/thread.h"
 #include "src/server/peer/identity.h"
+#include "src/server/search/search_setup.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/core/rdb/rdb_format.h"
 #include "storages/snapshot/rdb_transcode.h"
 
@@ -28,6 +30,7 @@ enum stage { STAGE_OPENING, STAGE_SENDING, STAGE_ENDED };
 struct rdb_transfer {
     char path[DISK_NAME_SIZE];
     enum rdb_transfer_format format;
+    uint64_t memory_max;
     pthread_t thread;
     int loop_fd, thread_fd;
     _Atomic int owners; /* the loop and the thread */
@@ -149,6 +152,19 @@ static bool send_piece(void *transfer, struct bytes piece) {
     return send_bytes(transfer, piece);
 }
 
+static enum error transcode_for_redis(struct rdb_transfer *transfer, const struct rdb_pipe *pipe) {
+    uint64_t hash_seed;
+    entropy_fill(&hash_seed, sizeof(hash_seed));
+    struct rdb_linking linking = {.kernels = search_choose_kernels(),
+                                  .storages = storages_create(hash_seed),
+                                  .memory_max = transfer->memory_max};
+    enum error error = rdb_transcode_for_redis(pipe, &transfer->outline, &linking);
+    storages_destroy(linking.storages);
+    if (error == ERROR_FULL)
+        (void)snprintf(transfer->error, sizeof(transfer->error), TRANSFER_LACKS_MEMORY);
+    return error;
+}
+
 /* The length is not known in advance, so a random mark ends the payload. */
 static bool send_converted(struct rdb_transfer *transfer) {
     char random[EOF_MARK_SIZE / 2], mark[EOF_MARK_SIZE + 1], line[EOF_MARK_SIZE + 8];
@@ -158,15 +174,18 @@ static bool send_converted(struct rdb_transfer *transfer) {
     if (!send_bytes(transfer, bytes_of_text(line))) return false;
 
     struct rdb_pipe pipe = {read_next_piece, send_piece, transfer};
-    enum error error = rdb_transcode_for_valkey(&pipe, &transfer->outline.effects);
+    enum error error = transfer->format == TRANSFER_WITH_LINKS
+                           ? transcode_for_redis(transfer, &pipe)
+                           : rdb_transcode_for_valkey(&pipe, &transfer->outline.effects);
     if (error == ERROR_CHECKSUM) return fail(transfer, "its checksum is wrong");
     if (error == ERROR_MALFORMED) return fail(transfer, "the file is corrupt");
     return error == ERROR_NONE && send_bytes(transfer, bytes_of_text(mark));
 }
 
 static bool send_payload(struct rdb_transfer *transfer) {
-    transfer->has_eof_mark = transfer->format == TRANSFER_FOR_VALKEY &&
-                             transfer->outline.version >= RDB_VERSION_FIELD_EXPIRY;
+    transfer->has_eof_mark = transfer->format == TRANSFER_WITH_LINKS ||
+                             (transfer->format == TRANSFER_FOR_VALKEY &&
+                              transfer->outline.version >= RDB_VERSION_FIELD_EXPIRY);
     atomic_store(&transfer->stage, STAGE_SENDING);
     if (transfer->has_eof_mark) return send_converted(transfer);
     if (transfer->format == TRANSFER_UNCHANGED) return send_copy(transfer, BYTES(""), 0);
@@ -190,12 +209,14 @@ static void *run(void *argument) {
 
 /* --- the loop --------------------------------------------------------------------------------- */
 
-struct rdb_transfer *rdb_transfer_start(const char *path, enum rdb_transfer_format format) {
+struct rdb_transfer *rdb_transfer_start(const char *path, enum rdb_transfer_format format,
+                                        uint64_t memory_max) {
     int pair[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0) return NULL;
     struct rdb_transfer *transfer = memory_allocate_zeroed(sizeof(*transfer));
     (void)snprintf(transfer->path, sizeof(transfer->path), "%s", path);
     transfer->format = format;
+    transfer->memory_max = memory_max;
     transfer->loop_fd = pair[0];
     transfer->thread_fd = pair[1];
     transfer->file = -1;

@@ -10,15 +10,22 @@
 #include "storages/snapshot/rdb_outline.h"
 
 enum rdb_transfer_format {
-    TRANSFER_UNCHANGED, /* with users, settings and scripts: a backup */
-    TRANSFER_DATA_ONLY, /* keys and functions */
-    TRANSFER_FOR_VALKEY /* likewise, converted if Valkey cannot load the file */
+    TRANSFER_UNCHANGED,  /* with users, settings and scripts: a backup */
+    TRANSFER_DATA_ONLY,  /* keys and functions */
+    TRANSFER_FOR_VALKEY, /* likewise, converted if Valkey cannot load the file */
+    TRANSFER_WITH_LINKS  /* likewise, with the links that Redis needs in vector sets */
 };
+
+#define TRANSFER_LACKS_MEMORY                                                                      \
+    "a full sync of Redis needs memory for a copy of the largest vector set: add memory, or "      \
+    "convert a backup with --convert-dump --for redis-8"
 
 struct rdb_transfer;
 
-/* `path` names a snapshot, and is shorter than DISK_NAME_SIZE. NULL with errno. */
-struct rdb_transfer *rdb_transfer_start(const char *path, enum rdb_transfer_format format);
+/* `path` names a snapshot, and is shorter than DISK_NAME_SIZE. `memory_max` is the bytes that a
+ * vector set may take with TRANSFER_WITH_LINKS. NULL with errno. */
+struct rdb_transfer *rdb_transfer_start(const char *path, enum rdb_transfer_format format,
+                                        uint64_t memory_max);
 /* Does not wait for the thread. NULL is allowed. */
 void rdb_transfer_destroy(struct rdb_transfer *transfer);
 

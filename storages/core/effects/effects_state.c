@@ -2,9 +2,9 @@
  *
  *     id id2 offset offset2 hash needed_until... db last_ms until_ms ping_ms [needed_until...]
  *
- * An id2 of "-" stands for none. The offsets at the end are those of the modules. Zeros at the
- * end are omitted, those of JSON and filters only together, so that the field and its digest are
- * those of the levels without these modules. */
+ * An id2 of "-" stands for none. The offsets at the end are those of the needs from JSON on. Zeros
+ * at the end are omitted, those of JSON and filters only together, so that the field and its digest
+ * are those of the levels without these modules. */
 #include "storages/core/effects/effects_state.h"
 
 #include "base/hash.h"
@@ -31,6 +31,7 @@ const char *effects_need_text(enum effects_need need) {
             "search indexes or suggestions, which need the query engine of Redis 8",
         [EFFECTS_NEED_TIME_SERIES] = "time series, which need the module RedisTimeSeries",
         [EFFECTS_NEED_VECTOR_SETS] = "vector sets, which need Redis 8",
+        [EFFECTS_NEED_OWN_FORM] = "a vector set from RESTORE, COPY or a slot move",
     };
     return texts[need];
 }

@@ -18,6 +18,7 @@ enum effects_need {
     EFFECTS_NEED_SEARCH,
     EFFECTS_NEED_TIME_SERIES,
     EFFECTS_NEED_VECTOR_SETS,
+    EFFECTS_NEED_OWN_FORM, /* Hamok: RESTORE of a vector set without links */
     EFFECTS_NEEDS,
 };
 
@@ -28,7 +29,7 @@ static inline unsigned effects_needs_of_modules(unsigned modules) {
 static inline unsigned effects_modules_of_needs(unsigned needs) {
     return needs >> EFFECTS_NEED_JSON & MODULES_ALL;
 }
-_Static_assert(EFFECTS_NEEDS - EFFECTS_NEED_JSON == MODULE_COUNT, "each module has a need");
+_Static_assert(EFFECTS_NEED_OWN_FORM - EFFECTS_NEED_JSON == MODULE_COUNT, "each module has a need");
 
 struct effects_state { /* zeroed: off */
     bool is_on;

@@ -25,6 +25,8 @@ void rdb_effect_payload(struct storages *storages, const struct item *item, stru
     if (rdb_version_of_type((uint8_t)out->data[0]) > RDB_VERSION)
         effects_note_need(&storages->effects, EFFECTS_NEED_REDIS_8_STREAMS);
     effects_note_modules(&storages->effects, storages_module_of(storages, item));
+    if (rdb_codec_of(storages, item_type(item))->reply_local_dump != NULL)
+        effects_note_need(&storages->effects, EFFECTS_NEED_OWN_FORM);
     dump_seal(out);
 }
 

@@ -1,8 +1,11 @@
-/* A snapshot that is transcoded for Valkey holds the same data, however it is split into pieces. */
+/* A snapshot that is transcoded for a replica holds the same data, however it is split into pieces.
+ */
 #include <criterion/criterion.h>
 
 #include "storages/core/effects/effects_state.h"
+#include "storages/core/rdb/rdb_format.h"
 #include "storages/core/scripts/libraries.h"
+#include "storages/snapshot/rdb_outline.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_transcode.h"
 #include "storages/snapshot/rdb_write.h"
@@ -12,6 +15,8 @@ struct files {
     struct bytes input;
     size_t piece_size, largest_write;
     struct buffer output;
+    const struct rdb_linking *linking; /* NULL: for Valkey */
+    bool refuses_after_link;           /* the reader is gone once the linking has begun */
 };
 
 static bool read_piece(void *context, struct bytes *piece) {
@@ -25,12 +30,19 @@ static bool write_piece(void *context, struct bytes piece) {
     struct files *files = context;
     if (piece.size > files->largest_write) files->largest_write = piece.size;
     buffer_append_bytes(&files->output, piece);
-    return true;
+    return !files->refuses_after_link ||
+           memmem(piece.data, piece.size, "hamok-linking", 13) == NULL;
 }
 
 static enum error transcode(struct files *files) {
     struct rdb_pipe pipe = {read_piece, write_piece, files};
-    return rdb_transcode_for_valkey(&pipe, &(struct effects_state){0});
+    struct rdb_outline outline = {.version = RDB_VERSION_FIELD_EXPIRY};
+    if (files->linking == NULL) return rdb_transcode_for_valkey(&pipe, &outline.effects);
+    struct rdb_linking linking = *files->linking;
+    linking.storages = storages_create(1);
+    enum error error = rdb_transcode_for_redis(&pipe, &outline, &linking);
+    storages_destroy(linking.storages);
+    return error;
 }
 
 /* Every type and encoding that a snapshot can have, with `elements` in the large values. */
@@ -49,10 +61,17 @@ static struct buffer snapshot(int elements) {
         "xgroup create stream group 0",
         "xreadgroup group group consumer count 3 streams stream >",
         "hpexpireat hash 4102444800000 fields 1 f1",
+        "cms.initbydim sketch 2 2",
+        "vadd reduced reduce 2 values 3 1 2 3 a setattr {}",
+        "pexpireat reduced 4102444800000",
     };
-    static const char *const adds[] = {"rpush list %d-%070d",   "sadd set %d-%070d",
-                                       "hset hash f%d %070d",   "hset plain f%d %070d",
-                                       "zadd scores %d m%070d", "xadd stream %d-1 f %070d"};
+    static const char *const adds[] = {"rpush list %d-%070d",
+                                       "sadd set %d-%070d",
+                                       "hset hash f%d %070d",
+                                       "hset plain f%d %070d",
+                                       "zadd scores %d m%070d",
+                                       "xadd stream %d-1 f %070d",
+                                       "vadd vectors values 2 9 %d e%d noquant m 4"};
     struct fixture *fixture = fixture_create();
     fixture_set_checks(fixture, false);
     (void)fixture_format(fixture, "%%level %d", LEVEL_NEWEST);
@@ -100,6 +119,32 @@ Test(rdb_transcode, keeps_the_data_and_holds_no_value) {
     buffer_clear(&file);
 }
 
+static const struct rdb_linking with_memory = {.memory_max = 1 << 20};
+
+Test(rdb_transcode, links_vector_sets_for_redis) {
+    static const size_t piece_sizes[] = {1, 7, 1000};
+    struct buffer file = snapshot(200);
+    for (size_t i = 0; i < COUNT_OF(piece_sizes); i++) {
+        struct files files = {buffer_bytes(&file), piece_sizes[i], .linking = &with_memory};
+        cr_assert_eq(transcode(&files), ERROR_NONE);
+        cr_expect_eq(memcmp(files.output.data, "REDIS0012", 9), 0);
+        cr_expect_null(memmem(files.output.data, files.output.size, "\x85\xa9\xa8\x92\xfb", 5),
+                       "the id of hamokvset");
+        cr_expect_eq(digest_of_import(buffer_bytes(&files.output)),
+                     digest_of_import(buffer_bytes(&file)));
+        buffer_clear(&files.output);
+    }
+    struct files full = {buffer_bytes(&file), 100,
+                         .linking = &(struct rdb_linking){.memory_max = 30000}};
+    cr_expect_eq(transcode(&full), ERROR_FULL);
+    struct files gone = {buffer_bytes(&file), 100, .linking = &with_memory,
+                         .refuses_after_link = true};
+    cr_expect_eq(transcode(&gone), ERROR_IO);
+    buffer_clear(&full.output);
+    buffer_clear(&gone.output);
+    buffer_clear(&file);
+}
+
 Test(rdb_transcode, fails_for_a_corrupt_or_truncated_file) {
     struct buffer file = snapshot(3);
     for (size_t at = 0; at < file.size; at++) {
@@ -108,6 +153,9 @@ Test(rdb_transcode, fails_for_a_corrupt_or_truncated_file) {
         file.data[at] ^= (char)(1 << at % 8);
         struct files corrupt = {.input = buffer_bytes(&file), .piece_size = 100};
         cr_expect_neq(transcode(&corrupt), ERROR_NONE, "byte %zu", at);
+        struct files linked = {buffer_bytes(&file), 100, .linking = &with_memory};
+        cr_expect_neq(transcode(&linked), ERROR_NONE, "byte %zu", at);
+        buffer_clear(&linked.output);
         file.data[at] ^= (char)(1 << at % 8);
         buffer_clear(&truncated.output);
         buffer_clear(&corrupt.output);

@@ -50,7 +50,8 @@ static enum rdb_progress go_to(struct rdb_loader *loader, rdb_step *step) {
 static enum rdb_progress keep_string(struct rdb_loader *loader, struct buffer *buffer,
                                      rdb_step *next) {
     struct bytes string;
-    enum rdb_progress progress = rdb_module_read_string(loader->input, &string);
+    size_t spare = VECTOR_ELEMENT_OVERHEAD + (buffer == &loader->name ? 0 : loader->name.size);
+    enum rdb_progress progress = rdb_module_read_string_with(loader->input, spare, &string);
     if (progress != RDB_GO_ON) return progress;
     if (string.size > RDB_ELEMENT_MAX) return rdb_malformed(loader->input, is_corrupt);
     rdb_keep_string(loader->input, string, buffer);
@@ -70,8 +71,11 @@ static enum rdb_progress read_integer(struct rdb_loader *loader) {
     struct bytes name = buffer_bytes(&loader->name);
     struct bytes attributes = buffer_bytes(&reading->attributes);
     if (vector.bytes.size != vector_size(format_shape(set->format)) ||
-        !vector_set_put(loader->value, name, vector, &attributes))
+        table_find(set->table, name) != TABLE_NONE ||
+        !rdb_loader_try_work(loader, cost_of_vector_set_change(set, name.size)))
         return rdb_malformed(loader->input, is_corrupt);
+    struct buffer *longer = name.size > attributes.size ? &loader->name : &reading->attributes;
+    vector_set_add(loader->value, name, vector, attributes, rdb_take_long(longer));
     rdb_trim(&loader->name);
     rdb_trim(&reading->attributes);
     return go_to(loader, read_name);

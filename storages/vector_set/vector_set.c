@@ -38,15 +38,17 @@ static int64_t element_logical_size(const struct vector_element *element) {
 
 /* The caller gives it a vector, and puts it into the table and the tree. */
 static struct vector_element *create_element(struct vector_set *set, struct bytes name,
-                                             struct bytes attributes) {
-    struct vector_element *element = memory_allocate(
-        sizeof(*element) + sizeof(struct score_member) + name.size + attributes.size);
-    *element = (struct vector_element){.attributes_size = (uint32_t)attributes.size};
+                                             struct bytes attributes, char *allocation) {
+    struct bytes *adopted = name.data == allocation ? &name : &attributes;
+    struct vector_element *element =
+        memory_resize(allocation, VECTOR_ELEMENT_OVERHEAD + name.size + attributes.size);
+    if (allocation != NULL) adopted->data = (const char *)element;
     struct score_member *member = element_member(element);
-    member->score = score_of_first_bytes(name);
+    if (attributes.size > 0) memmove(member->data + name.size, attributes.data, attributes.size);
+    if (name.size > 0) memmove(member->data, name.data, name.size);
+    *element = (struct vector_element){.attributes_size = (uint32_t)attributes.size};
     member->size = (uint32_t)name.size;
-    if (name.size > 0) memcpy(member->data, name.data, name.size);
-    if (attributes.size > 0) memcpy(member->data + name.size, attributes.data, attributes.size);
+    member->score = score_of_first_bytes(element_name(element));
     table_add_logical_size(set->table, element_logical_size(element));
     set->with_attributes += attributes.size > 0;
     return element;
@@ -79,12 +81,7 @@ bool vector_set_put(struct vector_set *set, struct bytes name, struct stored_vec
                     const struct bytes *attributes) {
     uint32_t position = table_find(set->table, name);
     if (position == TABLE_NONE) {
-        struct vector_element *element =
-            create_element(set, name, attributes == NULL ? BYTES("") : *attributes);
-        element->scales = vector.scales;
-        key_graph_add(&set->graph, vector.bytes, &element->slot);
-        table_add(set->table, element);
-        score_tree_add_densely(set->tree, element_member(element));
+        vector_set_add(set, name, vector, attributes == NULL ? BYTES("") : *attributes, NULL);
         return true;
     }
     table_touch(set->table, position);
@@ -98,10 +95,19 @@ bool vector_set_put(struct vector_set *set, struct bytes name, struct stored_vec
     return false;
 }
 
+void vector_set_add(struct vector_set *set, struct bytes name, struct stored_vector vector,
+                    struct bytes attributes, char *allocation) {
+    struct vector_element *element = create_element(set, name, attributes, allocation);
+    element->scales = vector.scales;
+    key_graph_add(&set->graph, vector.bytes, &element->slot);
+    table_add(set->table, element);
+    score_tree_add_densely(set->tree, element_member(element));
+}
+
 bool vector_set_put_attributes(struct vector_set *set, struct bytes name, struct bytes attributes) {
     uint32_t position = table_find(set->table, name);
     if (position == TABLE_NONE) return false;
-    struct vector_element *element = create_element(set, name, attributes);
+    struct vector_element *element = create_element(set, name, attributes, NULL);
     struct vector_element *old = table_replace(set->table, position, element);
     element->slot = old->slot;
     element->scales = old->scales;
@@ -166,9 +172,8 @@ static void *copy(const void *value) {
     struct vector_set *copied = vector_set_create(set->format, set->links, table_seed(set->table));
     for (uint32_t i = 0; i < table_size(set->table); i++) {
         const struct vector_element *element = table_at(set->table, i);
-        struct bytes attributes = element_attributes(element);
-        (void)vector_set_put(copied, element_name(element), element_vector(set, element),
-                             &attributes);
+        vector_set_add(copied, element_name(element), element_vector(set, element),
+                       element_attributes(element), NULL);
     }
     return copied;
 }

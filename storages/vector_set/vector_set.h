@@ -21,6 +21,7 @@ struct vector_element {
     uint32_t attributes_size;
     struct vector_scales scales;
 };
+enum { VECTOR_ELEMENT_OVERHEAD = sizeof(struct vector_element) + sizeof(struct score_member) };
 
 /* Only the functions here change it, apart from the work on its graph. */
 struct vector_set {
@@ -57,6 +58,10 @@ struct vector_set *vector_set_create(struct vector_format format, uint32_t links
  * it is new. */
 bool vector_set_put(struct vector_set *set, struct bytes name, struct stored_vector vector,
                     const struct bytes *attributes);
+/* Adds an element that is absent. Unless `allocation` is NULL, the name or the attributes are at
+ * its start, and it becomes the element. */
+void vector_set_add(struct vector_set *set, struct bytes name, struct stored_vector vector,
+                    struct bytes attributes, char *allocation);
 /* Both return false if the element is absent. */
 bool vector_set_put_attributes(struct vector_set *set, struct bytes name, struct bytes attributes);
 bool vector_set_remove(struct vector_set *set, struct bytes name);

@@ -133,13 +133,18 @@ enum rdb_progress rdb_module_read_numbers(struct rdb_input *input, const char *k
 }
 
 enum rdb_progress rdb_module_read_string(struct rdb_input *input, struct bytes *value) {
+    return rdb_module_read_string_with(input, 0, value);
+}
+
+enum rdb_progress rdb_module_read_string_with(struct rdb_input *input, size_t spare,
+                                              struct bytes *value) {
     enum rdb_progress progress;
     if (!input->has_string_tag) {
         struct rdb_look look = rdb_look_ahead(input);
         progress = take_field(input, &look, look_at_tag(&look, RDB_TAG_STRING));
         if (progress != RDB_GO_ON) return progress;
     }
-    progress = rdb_read_string(input, value);
+    progress = rdb_read_string_with(input, spare, value);
     input->has_string_tag = progress == RDB_NEED_MORE;
     return progress;
 }

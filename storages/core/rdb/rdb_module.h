@@ -51,6 +51,9 @@ enum rdb_progress rdb_module_read_double(struct rdb_input *input, double *value)
 enum rdb_progress rdb_module_read_numbers(struct rdb_input *input, const char *kinds,
                                           uint64_t *numbers, uint32_t *next);
 enum rdb_progress rdb_module_read_string(struct rdb_input *input, struct bytes *value);
+/* As rdb_read_string_with(). */
+enum rdb_progress rdb_module_read_string_with(struct rdb_input *input, size_t spare,
+                                              struct bytes *value);
 /* Whether the next field is a string that rdb_begin_pieces() can read. */
 bool rdb_module_look_string(struct rdb_look *look, struct rdb_string_head *head);
 /* Returns RDB_DONE after the end mark. */

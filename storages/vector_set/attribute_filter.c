@@ -137,6 +137,13 @@ static bool run_filter(struct attribute_filter *filter) {
     return value_is_true(filter->stack);
 }
 
+void attribute_filter_limit_memory(struct attribute_filter *filter,
+                                   bool (*may_allocate)(void *context, uint64_t bytes),
+                                   void *context) {
+    filter->scan.may_allocate = may_allocate;
+    filter->scan.context = context;
+}
+
 bool attribute_filter_matches(struct attribute_filter *filter, struct bytes attributes,
                               uint64_t *units) {
     if (filter->scan.error != NULL) return false;

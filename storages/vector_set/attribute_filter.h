@@ -9,6 +9,7 @@
 
 enum {
     ATTRIBUTE_FILTER_SIZE_MAX = 1 << 20,
+    ATTRIBUTE_FILTER_MEMORY_PER_BYTE = 64, /* of the text; the most that parsing takes */
     /* Operators and parentheses that are open at the same time. */
     ATTRIBUTE_FILTER_DEPTH_MAX = 1000,
 };
@@ -19,6 +20,11 @@ struct attribute_filter;
  * "ERR syntax error in FILTER expression near: .year >". */
 struct attribute_filter *attribute_filter_parse(struct bytes text, struct buffer *error);
 void attribute_filter_destroy(struct attribute_filter *filter); /* NULL is allowed. */
+
+/* A match then asks before it allocates memory. A refusal is an error whose text is empty. */
+void attribute_filter_limit_memory(struct attribute_filter *filter,
+                                   bool (*may_allocate)(void *context, uint64_t bytes),
+                                   void *context);
 
 /* `attributes` may be any bytes. False if they are empty, or if any field that the expression names
  * is missing or malformed. Adds its work to *units (storages/core/keyspace/work.h). */

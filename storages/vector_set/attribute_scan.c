@@ -161,6 +161,19 @@ static bool check_array(struct attribute_scan *scan, struct json_cursor *json) {
     return false;
 }
 
+static bool reserve_unescaped(struct attribute_scan *scan) {
+    size_t size = scan->attributes_size;
+    if (size > ATTRIBUTE_FILTER_ESCAPED_MAX) size = ATTRIBUTE_FILTER_ESCAPED_MAX;
+    if (size <= scan->unescaped.capacity) return true;
+    buffer_clear(&scan->unescaped);
+    if (scan->may_allocate != NULL && !scan->may_allocate(scan->context, size)) {
+        scan->error = "";
+        return false;
+    }
+    (void)buffer_reserve(&scan->unescaped, size);
+    return true;
+}
+
 /* As in Redis, only \n, \r and \t have a meaning. Any other escaped byte stands for itself. */
 static bool unescape_string(struct attribute_scan *scan, struct bytes *text) {
     struct buffer *out = &scan->unescaped;
@@ -168,10 +181,7 @@ static bool unescape_string(struct attribute_scan *scan, struct bytes *text) {
         scan->error = "ERR FILTER selects more than 16 MiB of strings with escape sequences";
         return false;
     }
-    if (out->size == 0)
-        (void)buffer_reserve(out, scan->attributes_size < ATTRIBUTE_FILTER_ESCAPED_MAX
-                                      ? scan->attributes_size
-                                      : ATTRIBUTE_FILTER_ESCAPED_MAX);
+    if (out->size == 0 && !reserve_unescaped(scan)) return false;
     CHECK(out->size + text->size <= out->capacity);
     char *to = out->data + out->size;
     size_t size = 0;

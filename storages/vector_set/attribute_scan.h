@@ -36,9 +36,11 @@ struct attribute_value {
 /* The state of one match. */
 struct attribute_scan {
     uint64_t units;
-    const char *error;       /* set when a limit is exceeded */
-    size_t attributes_size;  /* limits the memory for `unescaped` */
-    struct buffer unescaped; /* does not move while it holds a string */
+    const char *error;                                   /* set when a limit is exceeded */
+    size_t attributes_size;                              /* limits the memory for `unescaped` */
+    struct buffer unescaped;                             /* does not move while it holds a string */
+    bool (*may_allocate)(void *context, uint64_t bytes); /* or NULL */
+    void *context;
 };
 
 /* False if the match must stop. */

@@ -2,6 +2,7 @@
 #include "storages/vector_set/vector_arguments.h"
 
 #include "base/number.h"
+#include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/work.h"
 
@@ -100,12 +101,24 @@ static bool refuse(struct command_call *call, const char *error) {
     return false;
 }
 
+static bool may_allocate(void *call, uint64_t bytes) {
+    return allowance_require_temporary(call, bytes);
+}
+
 static bool parse_filter(struct command_call *call, struct bytes text,
                          struct attribute_filter **filter) {
     struct buffer error = {0};
     attribute_filter_destroy(*filter);
+    *filter = NULL;
+    uint64_t parsed = text.size > ATTRIBUTE_FILTER_SIZE_MAX ? 0 : text.size;
+    if (!work_try(call, parsed * COST_OF_FILTER_BYTE) ||
+        !allowance_require_temporary(call, parsed * ATTRIBUTE_FILTER_MEMORY_PER_BYTE))
+        return false;
     *filter = attribute_filter_parse(text, &error);
-    if (*filter != NULL) return work_try(call, text.size * COST_OF_FILTER_BYTE);
+    if (*filter != NULL) {
+        attribute_filter_limit_memory(*filter, may_allocate, call);
+        return true;
+    }
     reply_error_format(call->reply, "%.*s", (int)error.size, error.data);
     buffer_clear(&error);
     return false;

@@ -218,8 +218,9 @@ static void reply_similar(struct command_call *call, const struct similarity_opt
     size_t count = found->size / sizeof(*all);
     unsigned extras = 0U + options->with_scores + options->with_attributes;
     const struct attribute_filter *filter = options->query.filter;
-    if (filter != NULL && attribute_filter_error(filter) != NULL) {
-        reply_error(reply, attribute_filter_error(filter));
+    const char *error = filter == NULL ? NULL : attribute_filter_error(filter);
+    if (error != NULL) {
+        if (error[0] != '\0') reply_error(reply, error); /* The allowance has replied itself. */
         return;
     }
     if (options->with_scores && !work_try(call, count * COST_PRINT_FLOAT)) return;

@@ -23,6 +23,8 @@ enum { HEAD_DIMENSION, HEAD_COUNT, HEAD_KIND, HEAD_FLAGS, HEAD_INPUT_DIMENSION, 
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
+enum { UNPACKED_BYTES_PER_UNIT = 2 };
+
 static const char is_corrupt[] = "a vector set is corrupt";
 
 /* The name of the current element is in loader->name. */
@@ -70,9 +72,10 @@ static enum rdb_progress read_integer(struct rdb_loader *loader) {
     memcpy(&vector.scales, &bits, sizeof(bits));
     struct bytes name = buffer_bytes(&loader->name);
     struct bytes attributes = buffer_bytes(&reading->attributes);
+    uint64_t units = cost_of_vector_set_change(set, name.size) +
+                     (name.size + attributes.size + vector.bytes.size) / UNPACKED_BYTES_PER_UNIT;
     if (vector.bytes.size != vector_size(format_shape(set->format)) ||
-        table_find(set->table, name) != TABLE_NONE ||
-        !rdb_loader_try_work(loader, cost_of_vector_set_change(set, name.size)))
+        table_find(set->table, name) != TABLE_NONE || !rdb_loader_try_work(loader, units))
         return rdb_malformed(loader->input, is_corrupt);
     struct buffer *longer = name.size > attributes.size ? &loader->name : &reading->attributes;
     vector_set_add(loader->value, name, vector, attributes, rdb_take_long(longer));

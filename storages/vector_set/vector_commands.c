@@ -12,7 +12,7 @@
 #include "storages/core/keyspace/work.h"
 #include "storages/vector_set/vector_arguments.h"
 
-enum { COST_OF_DIMENSION = 3, COST_OF_REDUCED_DIMENSION = 12, COST_OF_NEW_SET = 400 };
+enum { COST_OF_DIMENSION = 2, COST_OF_REDUCED_DIMENSION = 5, COST_OF_NEW_SET = 400 };
 /* VLINKS first works off a backlog of about 10 ms. Its own element may then take about 0.5 s. */
 enum { LINKING_UNITS = 4 << 20, LINKING_STEP_UNITS = 40000, LINKING_STEPS_MAX = 5000 };
 
@@ -202,6 +202,7 @@ static uint32_t read_target(struct command_call *call, const struct vector_set *
             buffer_append(&buffers->values, &(float){format_value_at(format, own, i)},
                           sizeof(float));
         format.input_dimension = 0;
+        work_add(call->storages, 2 * (uint64_t)format.dimension * COST_OF_DIMENSION);
     } else {
         if (!vector_argument_find(call->args, call->count, 2, &vector)) vector.args = NULL;
         if (!vector_argument_read(call, &vector, &buffers->values)) return 0;
@@ -317,6 +318,9 @@ static void reply_links(struct command_call *call, const struct vector_set *set,
     reply_array(call->reply, levels);
     while (levels-- > 0) {
         uint32_t count = vector_graph_links(graph, element->slot, levels, slots);
+        if (with_scores)
+            work_add(call->storages, count * (COST_PRINT_FLOAT + cost_of_new_bytes(vector_size(
+                                                                     format_shape(set->format)))));
         (with_scores ? reply_map : reply_array)(call->reply, count);
         for (uint32_t i = 0; i < count; i++) {
             const struct vector_element *other = element_in_slot(set, slots[i]);

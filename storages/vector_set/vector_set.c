@@ -142,8 +142,8 @@ uint64_t cost_of_vector_set_seek(const struct vector_set *set, size_t name_size)
 }
 
 uint64_t cost_of_vector_set_change(const struct vector_set *set, size_t name_size) {
-    return 4 * (uint64_t)COST_INSERT + 3 * cost_of_vector_set_seek(set, name_size) +
-           vector_set_slot_size(set->format, set->links) / 4;
+    return 3 * (uint64_t)COST_INSERT + 2 * cost_of_vector_set_seek(set, name_size) +
+           vector_set_slot_size(set->format, set->links) / 8;
 }
 
 /* --- the class -------------------------------------------------------------------------------- */

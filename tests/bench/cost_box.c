@@ -28,6 +28,9 @@ static const struct {
     {"nested", "('['):rep(120) .. '\"' .. ('\\\\n'):rep(8 * size) .. '\"' .. (']'):rep(120)"},
     {"fields", "{} for i = 1, size do fields[i] = '\"k' .. i .. '\":1' end "
                "fields = '{' .. table.concat(fields, ',') .. '}'"},
+    /* Vectors: the largest, and one whose products are denormal. */
+    {"widest", "('abcd'):rep(65536)"},
+    {"faint", "struct.pack('<f', 1) .. struct.pack('<f', 1e-20):rep(1023)"},
     {"bytes", "tostring(16 * size)"},
     {"half", "tostring(size / 2)"},
 };
@@ -42,6 +45,7 @@ static const char fill[] =
     "call('set', m, 'v') call('rpush', 'list', m) call('hset', 'hash', m, 'v') "
     "call('sadd', 'set', m) call('sadd', 'ints', i) call('zadd', 'zset', i * 7919 % size, m) "
     "call('ft.sugadd', 'words', m, 1 + i * 7919 % size) "
+    "call('vadd', 'points', 'values', 2, i, i * 7919 % size, m, 'setattr', '{\"n\":7}') "
     "call('zadd', 'lex', 0, m) call('pfadd', 'hll', m) call('pfadd', 'hll2', i) "
     "call('geoadd', 'geo', 13 + math.random(), 48 + math.random(), m) "
     "call('xadd', 'stream', i .. '-1', 'field', m) end "

@@ -2,6 +2,9 @@
  * or a library function, has none. */
 #include "tests/bench/cost_box.h"
 
+/* A prelude that adds so many elements to the vector set "w". */
+#define VECTORS(count, arguments) "_ for i = 1, " count " do call('vadd', 'w', " arguments ") end"
+
 /* Calls are separated by ';'. "$name" is a variable of the script, and "..." stands for 100 words.
  * The keys are those of cost_box.c. A case leaves them about as it found them, except for "w". */
 const struct cost_case command_cases[] = {
@@ -366,6 +369,51 @@ const struct cost_case command_cases[] = {
     {"ft.sugget words mem"},
     {"ft.sugget words mem max $half"},
     {"ft.suglen words"},
+    {"vadd points VALUES 2 $at $i $m"},
+    {"vadd points VALUES 2 1 2 new;vrem points new"},
+    {"vadd points VALUES 2 1 2 $text;vrem points $text"},
+    {"vadd w VALUES 1 1 a;vrem w a"},
+    {"vadd w VALUES 1 1 $i M 4096"},
+    {"vadd w FP32 $widest $m;vrem w $m"},
+    {"vadd w FP32 $widest a BIN"},
+    {"vadd w FP32 $widest a NOQUANT"},
+    {"vadd w REDUCE 8 FP32 $widest a"},
+    {"vadd w FP32 $faint a NOQUANT"},
+    {"vsetattr points $m {\"n\":7}"},
+    {"vsim points ELE $m"},
+    {"vsim points ELE $m COUNT $half WITHSCORES WITHATTRIBS"},
+    {"vsim points ELE $m FILTER .n>7"},
+    {"vsim points ELE $m FILTER $sum", "sum = ('.n+'):rep(50) .. '0<0'"},
+    {"vsim points ELE $m EPSILON 1e-9 FILTER $sum", "sum = ('.a+.b+'):rep(size) .. '1'"},
+    {"vsim w ELE 1", VECTORS("2", "'FP32', widest, i, 'BIN'")},
+    {"vsim w ELE 1", VECTORS("2", "'FP32', widest, i")},
+    {"vsim w ELE 1 COUNT 1", VECTORS("size / 8", "'FP32', faint, i, 'NOQUANT'")},
+    {"vsim w ELE 1 COUNT 1", VECTORS("size / 8", "'FP32', faint, i")},
+    {"vsim w ELE 1 COUNT 1", VECTORS("size / 8", "'FP32', faint, i, 'BIN'")},
+    {"vsim w VALUES 1 1 COUNT 2", VECTORS("20", "'VALUES', 1, 1, text .. 99 - i")},
+    {"vismember points $m"},
+    {"vgetattr points $m"},
+    {"vemb points $m"},
+    {"vemb points $m RAW"},
+    {"vemb w 1", VECTORS("1", "'FP32', faint, i, 'NOQUANT'")},
+    {"vlinks points absent"},
+    {"vcard points"},
+    {"vdim points"},
+    {"vinfo points"},
+    {"vrandmember points"},
+    {"vrandmember points $half"},
+    {"vrandmember points -100"},
+    {"vrange points [member:5 + 10"},
+    {"vrange points - +"},
+    {"copy points w REPLACE"},
+    {"copy w wide REPLACE;del wide", VECTORS("2", "'FP32', widest, i")},
+    {"dump w", VECTORS("2", "'FP32', widest, i")},
+    {"restore w 0 $dump REPLACE",
+     VECTORS("2", "'FP32', widest, i") " local dump = call('dump', 'w')"},
+    {"restore w 0 $dump REPLACE",
+     VECTORS("size", "'VALUES', 1, 1, i, 'M', 4096") " local dump = call('dump', 'w')"},
+    {"dump points"},
+    {"restore w 0 $dump REPLACE", "dump = redis.call('dump', 'points')"},
 
     /* "$$" stands for the dollar sign of a path. */
     {"json.set w . 1"},

@@ -10,7 +10,8 @@ executable('tests', [
     'test_records.c', 'test_score_tree.c', 'test_scripts.c', 'test_server_files.c', 'test_set.c', 'test_sizes.c',
     'test_record_kernels.c', 'test_renamed_commands.c', 'test_restore_work.c', 'test_scan_memory.c', 'test_sketches.c',
     'test_sort.c', 'test_sorted_set.c', 'test_sorted_sets.c', 'test_state_parts.c', 'test_stream_features.c',
-    'test_streams.c', 'test_suggestions.c', 'test_value_digest.c', 'test_view.c', 'test_waiters.c',
+    'test_streams.c', 'test_suggestions.c', 'test_value_digest.c', 'test_vector_set.c',
+    'test_vector_set_model.c', 'test_view.c', 'test_waiters.c',
   ],
   dependencies: [criterion, storages, libm, storages_fixtures], override_options: quickly)
 

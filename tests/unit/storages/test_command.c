@@ -642,6 +642,19 @@ static const struct {
     {1194, "ts.mget"},
     {1195, "ts.mrange"},
     {1196, "ts.mrevrange"},
+    {1200, "vadd"},
+    {1201, "vrem"},
+    {1202, "vsetattr"},
+    {1203, "vsim"},
+    {1204, "vismember"},
+    {1205, "vgetattr"},
+    {1206, "vemb"},
+    {1207, "vlinks"},
+    {1208, "vcard"},
+    {1209, "vdim"},
+    {1210, "vinfo"},
+    {1211, "vrandmember"},
+    {1212, "vrange"},
 };
 
 Test(command, ids_never_change) {
@@ -663,13 +676,17 @@ static const struct {
     const char *group;
     uint16_t first, last;
 } id_ranges[] = {
-    {"string", 1, 99},    {"bitmap", 1, 99},       {"hyperloglog", 1, 99},
-    {"geo", 1, 99},       {"generic", 100, 199},   {"hash", 200, 299},
-    {"list", 300, 399},   {"set", 400, 499},       {"sorted-set", 500, 599},
-    {"pubsub", 600, 649}, {"server", 100, 699},    {"stream", 900, 999},
-    {"bf", 1050, 1099},   {"cf", 1050, 1099},      {"cms", 1050, 1099},
-    {"json", 1000, 1049}, {"search", 1100, 1149},  {"suggestion", 1100, 1149},
-    {"topk", 1150, 1179}, {"tdigest", 1150, 1179}, {"timeseries", 1180, 1199},
+    {"string", 1, 99},          {"bitmap", 1, 99},
+    {"hyperloglog", 1, 99},     {"geo", 1, 99},
+    {"generic", 100, 199},      {"hash", 200, 299},
+    {"list", 300, 399},         {"set", 400, 499},
+    {"sorted-set", 500, 599},   {"pubsub", 600, 649},
+    {"server", 100, 699},       {"stream", 900, 999},
+    {"bf", 1050, 1099},         {"cf", 1050, 1099},
+    {"cms", 1050, 1099},        {"json", 1000, 1049},
+    {"search", 1100, 1149},     {"suggestion", 1100, 1149},
+    {"topk", 1150, 1179},       {"tdigest", 1150, 1179},
+    {"timeseries", 1180, 1199}, {"vectorset", 1200, 1249},
 };
 
 Test(command, rows_are_complete_and_in_their_range) {

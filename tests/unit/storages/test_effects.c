@@ -308,6 +308,13 @@ static const struct effect_case filter_cases[] = {
     {"ft.sugdel words a", as_given},
     {"ft.sugdel words a", ""},
     {"ft.sugdel words b", "DEL words"},
+    {"%level 24", NULL},
+    {"vadd points reduce 1 values 2 1 2 a setattr {}", as_given},
+    {"vadd points values 1 1 a", ""},
+    {"vsetattr points a 1", as_given},
+    {"vsetattr points b 1", ""},
+    {"vrem points b", ""},
+    {"vrem points a", as_given},
 };
 
 static const struct effect_case search_cases[] = {

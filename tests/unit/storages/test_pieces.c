@@ -80,7 +80,7 @@ void __wrap_free(void *memory) {
 
 static struct command_registry *registry;
 static struct storages *storages;
-static char noise[LONG + 64], quoted[LONG + 2];
+static char noise[LONG + 64], quoted[LONG + 2], escaped[LONG], filter[MB - 1];
 
 static bool has_raised_limits;
 
@@ -102,9 +102,11 @@ static struct storages *create_storages(void) {
 }
 
 /* "L7" is the seventh long string, "M7" one of 300 KB, "S7" one of 10 KB, and "Q" a long JSON
- * string. */
+ * string. "E" is an object whose long string has an escape sequence, and "F" a long FILTER. */
 static struct bytes expand(struct bytes word) {
     if (bytes_equal(word, BYTES("Q"))) return bytes_of(quoted, sizeof(quoted));
+    if (bytes_equal(word, BYTES("E"))) return bytes_of(escaped, sizeof(escaped));
+    if (bytes_equal(word, BYTES("F"))) return bytes_of(filter, sizeof(filter));
     if (word.size != 2 || strchr("LMS", word.data[0]) == NULL) return word;
     size_t size = word.data[0] == 'L' ? LONG : word.data[0] == 'M' ? 300000 : 10000;
     return bytes_of(noise + word.data[1] - '0', size);
@@ -286,6 +288,11 @@ static void begin(void) {
         noise[i] = (char)('a' + random_below(&random, 4));
     memcpy(quoted + 1, noise, LONG);
     quoted[0] = quoted[LONG + 1] = '"';
+    memcpy(escaped, noise, LONG);
+    memcpy(escaped, "{\"s\":\"\\n", 8);
+    memcpy(escaped + LONG - 2, "\"}", 2);
+    for (size_t i = 0; i < sizeof(filter); i++)
+        filter[i] = "1+"[i % 2];
     storages_register(registry = command_registry_create());
 }
 
@@ -485,6 +492,18 @@ Test(pieces, json) {
         check_shape(&shapes[i]);
 }
 
+Test(pieces, vector_sets) {
+    static const struct shape shapes[] = {
+        {"a vector set", NULL, "VADD k VALUES 2 # % e# SETATTR #", 40000, "VREM k e%"},
+        {"many vector sets", NULL, "VADD k# VALUES 1 1 e", 5000, "VREM k# e"},
+        {"long vectors", NULL, "VADD k FP32 S0 # NOQUANT", 1000, "VADD k FP32 S1 # NOQUANT"},
+        {"long names and attributes", "VADD k VALUES 1 1 L0 SETATTR L1;VADD k VALUES 1 1 L2",
+         "VADD k VALUES 1 1 a SETATTR L3", 1, "VADD k VALUES 1 -1 L0;VSETATTR k a x;VREM k L0"},
+    };
+    for (size_t i = 0; i < sized(1, COUNT_OF(shapes)); i++)
+        check_shape(&shapes[i]);
+}
+
 Test(pieces, other_state) {
     static const struct shape shapes[] = {
         {"a filter", "BF.RESERVE k 0.01 4000000", "BF.ADD k #", 1000, "BF.ADD k x#"},
@@ -571,6 +590,17 @@ Test(pieces, commands_on_long_elements) {
 #endif
     };
     check_commands(shapes, sized(1, COUNT_OF(shapes)));
+}
+
+Test(pieces, commands_on_vector_sets) {
+    static const struct shape shapes[] = {
+        {"long elements", "VADD k VALUES 1 1 L0 SETATTR L1;VADD k VALUES 1 1 a SETATTR E", NULL, 0,
+         "VSIM k ELE a FILTER F;VSIM k ELE a FILTER .s;VSIM k ELE a WITHATTRIBS;VRANGE k - +;"
+         "VADD k VALUES 1 -1 a;COPY k l;DUMP k;VSETATTR k L0 x;VREM k L0"},
+        {"many elements", NULL, "VADD k VALUES 2 # % #", 60000,
+         "VSIM k ELE 1 COUNT 99999;VRANDMEMBER k 50000;VRANGE k - +;COPY k l;DUMP k"},
+    };
+    check_commands(shapes, COUNT_OF(shapes));
 }
 
 #define CIRCLE "FROMLONLAT 1 1 BYRADIUS 9 km"

@@ -53,6 +53,8 @@ static const struct {
     {"ft.profile", "s:index o:type(b:search(t:search=SEARCH t:limited=LIMITED? s:query=QUERY "
                    "s:search-option?*) b:aggregate(t:aggregate=AGGREGATE s:query=QUERY "
                    "s:pipeline)) s:parameters"},
+    {"vadd", "k:key s:addition t:cas=CAS? i:build-exploration-factor=EF? s:attributes=SETATTR?"},
+    {"vsim", "k:key s:target s:similarity-option?*"},
     {"ft.create", NEW_INDEX},
     {"ft._createifnx", NEW_INDEX},
     {"_ft._createifnx", NEW_INDEX},

@@ -42,7 +42,7 @@ static const char setup_commands[] =
     "lua-memory 4000000 proto-max-bulk-len 1200000 hash-max-listpack-entries 512 "
     "hash-max-listpack-value 64 set-max-intset-entries 512 zset-max-listpack-entries 128 "
     "zset-max-listpack-value 64 hll-sparse-max-bytes 3000 maxmemory-policy {d} "
-    "notify-keyspace-events {n}{d} enabled-modules 15 search-timeout 20 "
+    "notify-keyspace-events {n}{d} enabled-modules 31 search-timeout 20 "
     "search-max-search-results 1000000 search-min-prefix 2 search-query-memory 8000000;"
     "raft user default allchannels reset on nopass ~* &* +@all;"
     "raft user u0 allchannels reset on nopass ~* &* +@all -debug;"

@@ -40,6 +40,12 @@ enum { ELEMENTS_MIN = 4 };
     "del {key}:to;ts.create {key}:to labels a 1;ts.create {key} duplicate_policy max;"             \
     "ts.createrule {key} {key}:to aggregation " rule ";ts.madd"
 
+#define VECTOR_SET(vector, options)                                                                \
+    .element = "vadd {key} " vector " {i}" options "|"                                             \
+               "vadd {key} " vector " {i} setattr {\"n\":{d},\"s\":\"{long}\"}" options,           \
+    .deletion = "vrem {key} 0|vrem {key} 1;vrem {key} 2",                                          \
+    .overwrite = "vadd {key} " vector " 0" options "|vsetattr {key} {d} {binary}"
+
 const struct sample samples[] = {
     {.name = "missing key",
      .type = "none",
@@ -234,6 +240,18 @@ const struct sample samples[] = {
      .deletion = "ft.sugdel {key} 0|ft.sugdel {key} 1;ft.sugdel {key} 2",
      .overwrite = "ft.sugadd {key} 0 1{n} incr|ft.sugadd {key} {d} -1 payload {binary}",
      .elements_max = 400},
+    {.name = "vector set",
+     .type = "vectorset",
+     .encoding = "raw",
+     .groups = "vectorset",
+     VECTOR_SET("values 2 {n} -{d}", ""),
+     .elements_max = 400},
+    {.name = "reduced vector set of floats",
+     .type = "vectorset",
+     .encoding = "raw",
+     .groups = "vectorset",
+     VECTOR_SET("reduce 2 values 3 {d} {n} 1", " noquant m 4"),
+     .elements_max = 100},
     {.name = "JSON document with an array",
      .type = "ReJSON-RL",
      .encoding = "raw",

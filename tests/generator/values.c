@@ -89,6 +89,18 @@
     "prefix 1 {huge} schema {huge} text|language_field 0 schema {binary} tag separator {d}|"       \
     "on json schema $..* as t text $..*..* as g tag|filter {binary} schema t text|"                \
     "schema v vector flat 6 type float64 dim {max} distance_metric ip|schema 0 text weight 1e308"
+#define ADDITIONS                                                                                  \
+    "values 2 {d} {n} {d}|values 2 -1 0.{n} {n}|fp32 abc{d}def{d} {d}|values 2 {d} -1 {d} bin|"    \
+    "reduce 2 values 3 {n} -1 {d} {d} noquant m 4"
+#define EXTREME_ADDITIONS                                                                          \
+    "values 2 0 0 {huge}|values 2 1e-45 3e38 {empty}|values 2 inf 1 0|fp32 {huge} {binary} bin|"   \
+    "reduce 1 fp32 {long} 0 m 4096|reduce 2 values 3 3e38 3e38 3e38 0 noquant m 4"
+#define SIMILARITY_OPTIONS                                                                         \
+    "withscores|withattribs|count 1{d}|epsilon 0.{n}1|ef 1{d}|filter .n>{d}|truth|nothread|"       \
+    "filter \"x\"in.s filter-ef 1{d}"
+#define EXTREME_SIMILARITY_OPTIONS                                                                 \
+    "count {max}|epsilon inf|ef 1000000|filter-ef {max}|filter {binary}|filter .{hugetext}|"       \
+    "filter .n**1e308%0"
 
 /* The first row that matches applies. NULL matches everything. */
 static const struct values {
@@ -157,6 +169,14 @@ static const struct values {
     {"timeseries", " label ", "a|b|{d}", EXTREME_STRINGS},
     {"timeseries", " filter ", "a={d}|a=(0,1,2,3)|b=x a!=1|b=x c=", EXTREME_STRINGS "|a=(|a!=|="},
     {"ts.deleterule", " destination ", "{key}:to|{key}:to|{anykey}", EXTREME_STRINGS},
+    {"vadd", " addition ", ADDITIONS, EXTREME_ADDITIONS},
+    {"vadd", " build-exploration-factor ", "1|1{n}", EXTREME_INTEGERS "|1000000"},
+    {"vsim", " target ", "ele {d}|values 2 {d} -{n}|fp32 abc{d}def{d}",
+     "ele {huge}|values 2 0 0|values 3 1e-45 1 3e38|values 2 inf 1|fp32 {binary}"},
+    {"vsim", " similarity-option ", SIMILARITY_OPTIONS, EXTREME_SIMILARITY_OPTIONS},
+    {"vrange", " start ", "-|[{d}|({d}", EXTREME_STRINGS "|[|+|[{huge}"},
+    {"vrange", " end ", "+|[{d}|({n}", EXTREME_STRINGS "|(|-|({huge}"},
+    {"vectorset", " attributes ", JSON_VALUES, EXTREME_JSON_VALUES},
     {"json", " path ", JSON_PATHS, EXTREME_JSON_PATHS},
     {"json.strappend", " value ", "\"{d}\"|\"\\n{long}\"", EXTREME_JSON_VALUES},
     {"json.numincrby", " value ", DOUBLES, EXTREME_DOUBLES},

@@ -24,7 +24,7 @@ fuzz_targets = [
   [sentinel, ['sentinel']],
   [storages, ['accounts', 'attribute_filter', 'commands', 'expression', 'filters', 'graph_file', 'hyperloglog', 'json',
     'json_cbor', 'json_regex', 'libraries', 'pipeline', 'query', 'rdb', 'rdb_transcode', 'schema', 'shard_balancing',
-    'shard_entries', 'shard_state', 'slot_transfer', 'time_series', 'users']],
+    'shard_entries', 'shard_state', 'slot_transfer', 'time_series', 'users', 'vector_set']],
 ]
 fuzz_programs = []
 foreach row : fuzz_targets

@@ -90,4 +90,5 @@ SOURCES = {
         "rdb_series", "sample_block", "sample_text", "series_options", "range_query", "label_filter")],
     "users": ["storages/core/acl/command_rights.c", "storages/core/acl/command_rules.c", "storages/core/acl/user.c",
         "storages/core/acl/acl_check.c", "storages/core/acl/database_rules.c"],
+    "vector_set": ["storages/vector_set/rdb_vector_set.c"],
 }

@@ -45,6 +45,7 @@ topk.reserve k# 100 999 5 0.9; topk.add top #{large}; topk.incrby top #{large} 1
 tdigest.create k#{v}; tdigest.add times # 1.# 2.# 3.# 4.# 5.# 6.# 7.#; tdigest.merge k# 1 few
 ts.create k# labels a {v}; ts.add k# 1 1 | ts.add raw #00 0.#; ts.madd raw #00 0.#; ts.alter series labels a #{large}
 ts.incrby k#{v} 1; ts.decrby k#{v} 1; ts.createrule t# u# aggregation sum 1
+vadd k# values 1 1 a | vadd k values 2 # 1 # m 128 | vadd k fp32 {large} # noquant; vsetattr vectors # {large}
 ft.sugadd k# {v} 1 | ft.sugadd k # 1 payload {v}
 json.set k# $ "{v}" | json.set json $.k# "{v}"; json.mset k# $ "{v}"; json.merge json $.k# "{v}"
 json.arrappend json $.a "{v}"; json.arrinsert json $.a 0 "{v}"; json.strappend json $.s "{v}"; json.toggle json $.b
@@ -64,7 +65,7 @@ xdelex stream ids 1 1-#; xtrim stream minid 1-#; xgroup delconsumer stream g c#;
 cf.compact cuckoo; ft.sugdel words a; json.del json $.k#; json.forget json $.k#; json.clear json $.k#
 json.arrpop json $.a; json.arrtrim json $.a 0 #; ft.del i# s#; ft.dropindex i#; ft.drop i# keepdocs; ft.aliasdel a#
 tdigest.reset few; function delete l#; function flush; swapdb 2 3; publish c# {v}; pfcount dense; script flush; eval_ro {script} 0
-ts.del series # #; ts.deleterule raw sums; acl deluser u#; flushdb; flushall
+vrem vectors #; ts.del series # #; ts.deleterule raw sums; acl deluser u#; flushdb; flushall
 """
 # Forms of other rows for Redis's replication stream, and commands that only a node sends.
 NOT_SENT = {"function|restore", "raft|evict", "pubsub|setmeta", "migrate"}
@@ -75,6 +76,7 @@ for i = ARGV[1] + 1, ARGV[1] + 1000 do
     redis.call('RPUSH', 'list', 'a') redis.call('ZADD', 'scores', i, i) redis.call('XADD', 'stream', '1-' .. i, 'f', 1)
 end
 for i = ARGV[1] + 1, ARGV[1] + 100 do redis.call('TS.ADD', 'series', i, i) end
+for i = ARGV[1] / 20 + 1, ARGV[1] / 20 + 50 do redis.call('VADD', 'vectors', 'VALUES', 2, i, 99, i) end
 for i = 1, 100 do redis.call('SADD', 'set', 'member' .. i) redis.call('HSET', 'hash', i, i) end
 for i = ARGV[1], ARGV[1] + 300 do redis.call('PFADD', 'dense', i) end
 return 1
@@ -225,6 +227,8 @@ SHAPES = {
     "time_series": ([], "'TS.ADD', 'k' .. n, 1, 1, 'LABELS', 'a', n .. v", 100),
     "samples": ([], "'TS.ADD', 'k', n, n / 7, 'ENCODING', 'UNCOMPRESSED'", 10),
     "suggestions": ([], "'FT.SUGADD', 'k', n .. v, 1", 100),
+    "vector_sets": ([], "'VADD', 'k' .. n, 'VALUES', 1, 1, v", 10),
+    "one_vector_set": ([], "'VADD', 'k', 'VALUES', 2, n % 997, n, n, 'EF', 16, 'SETATTR', v", 100),
 }
 # One element takes as much as a request may.
 LARGE_ELEMENTS = {"large_field": ["HSET", "k#", "f"], "large_item": ["RPUSH", "k#"], "large_member": ["ZADD", "k#", 1],

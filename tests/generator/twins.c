@@ -197,6 +197,12 @@ static void check_syntax(struct bytes rest, int client) {
     }
 }
 
+/* A DUMP of a vector set in Redis's form, which has the node's own links. */
+static bool has_links(struct bytes replies) {
+    static const char module[] = "\r\n\x07\x81\xbd\xe7\x2d\xa2\xbb\x1e\xb4";
+    return replies.size > 0 && memmem(replies.data, replies.size, module, strlen(module)) != NULL;
+}
+
 static void compare_replies(struct twins *twins, int index) {
     struct twin_client *client = &twins->clients[index];
     if (client->sides[0] == NULL) return;
@@ -206,7 +212,8 @@ static void compare_replies(struct twins *twins, int index) {
         printf("  client %d", index);
         print_bytes("receives", first, stdout);
     }
-    if (!client->is_of_node && !bytes_equal(first, second)) {
+    if (!client->is_of_node && !bytes_equal(first, second) &&
+        !(has_links(first) && has_links(second))) {
         size_t at = 0;
         while (at < first.size && at < second.size && first.data[at] == second.data[at])
             at++;

@@ -53,7 +53,8 @@ static bool add_call(struct generator *generator, const struct command *command,
                      enum call_style style, struct commands *commands, struct unit *unit) {
     bool is_keyless =
         !call_takes_keys(command) && (command->flags & (COMMAND_PUBSUB | COMMAND_WRITE)) == 0;
-    unit->is_of_node |= command->is_of_node;
+    bool shows_links = strcmp(command->name, "vlinks") == 0 || strcmp(command->name, "vinfo") == 0;
+    unit->is_of_node |= command->is_of_node || shows_links;
     unit->changes_setup |= is_keyless && command->place != COMMAND_READ;
     return call_generate(generator, command, style, commands_add(commands));
 }

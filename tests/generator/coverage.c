@@ -6,7 +6,7 @@
 #include "storages/shards/shard_commands.h"
 #include "tests/generator/samples.h"
 
-enum { ATTEMPTS_MAX = 400 };
+enum { ATTEMPTS_MAX = 1200 };
 
 enum goal_kind {
     GOAL_CONTEXT,        /* in a mode, under a condition */

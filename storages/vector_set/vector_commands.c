@@ -238,7 +238,7 @@ static void reply_similar(struct command_call *call, const struct similarity_opt
     }
 }
 
-static void run_vsim(struct command_call *call) {
+static void find_similar(struct command_call *call) {
     struct vector_set *set;
     if (!open_set(call, &set)) return;
     if (set == NULL) {
@@ -258,6 +258,10 @@ static void run_vsim(struct command_call *call) {
     attribute_filter_destroy(options.query.filter);
     buffer_clear(&found);
     clear_buffers(&buffers);
+}
+
+static void run_vsim(struct command_call *call) {
+    key_graphs_run_query(call, find_similar);
 }
 
 /* --- one element ------------------------------------------------------------------------------ */
@@ -302,6 +306,9 @@ static void run_vemb(struct command_call *call) {
 
 /* False after an error reply. */
 static bool link_element(struct command_call *call, struct vector_set *set, uint32_t slot) {
+    if (!key_graphs_may_link(call->storages))
+        return refuse(call, "ERR this node builds no vector graphs, because search-vector-graphs "
+                            "is off or the work on them has crashed twice");
     if (key_graph_complete(call->storages, &set->graph, LINKING_UNITS)) return true;
     for (unsigned i = 0; i < LINKING_STEPS_MAX; i++) {
         if (vector_graph_prefer(set->graph.graph, slot)) return true;
@@ -331,7 +338,7 @@ static void reply_links(struct command_call *call, const struct vector_set *set,
     yardstick_clear(&yardstick);
 }
 
-static void run_vlinks(struct command_call *call) {
+static void list_links(struct command_call *call) {
     struct vector_set *set;
     bool with_scores = call->count == 4 && command_option(call, 3, "WITHSCORES");
     if (call->count > 3 && !with_scores) {
@@ -347,6 +354,10 @@ static void run_vlinks(struct command_call *call) {
                                  "transaction or script that is replicated: send it alone");
     else if (link_element(call, set, element->slot))
         reply_links(call, set, element, with_scores);
+}
+
+static void run_vlinks(struct command_call *call) {
+    key_graphs_run_query(call, list_links);
 }
 
 /* --- the whole set ---------------------------------------------------------------------------- */
@@ -510,7 +521,7 @@ static const struct command commands[] = {
      .summary = "Set or remove the JSON attributes of an element of a vector set",
      .arguments = "k:key#0 s:element s:attributes"},
     {.id = 1203, .name = "vsim", .run = run_vsim, .arity = -4, READ_ROW, .since = "8.0.0",
-     .flags = COMMAND_READONLY, .key_flags = "RO ACCESS",
+     .flags = COMMAND_READONLY | COMMAND_QUERIES_KEY, .key_flags = "RO ACCESS",
      .complexity = "O(log N); O(N) with TRUTH, and in a transaction or script that writes",
      .summary = "Find the elements of a vector set that are most similar to a vector",
      .arguments = "k:key#0 o:target(s:element=ELE " VECTOR_ARGUMENTS ") t:withscores=WITHSCORES? "
@@ -529,8 +540,8 @@ static const struct command commands[] = {
      .complexity = "O(D) for D dimensions", .summary = "Get the vector of an element",
      .arguments = "k:key#0 s:element t:raw=RAW?"},
     {.id = 1207, .name = "vlinks", .run = run_vlinks, .arity = -3, READ_ROW, .since = "8.0.0",
-     .flags = COMMAND_READONLY | COMMAND_FAST, .key_flags = "RO ACCESS", .element = 2,
-     .tips = "nondeterministic_output", .complexity = "O(M) for M links",
+     .flags = COMMAND_READONLY | COMMAND_FAST | COMMAND_QUERIES_KEY, .key_flags = "RO ACCESS",
+     .element = 2, .tips = "nondeterministic_output", .complexity = "O(M) for M links",
      .summary = "Get the neighbors of an element at each level of this node's graph",
      .arguments = "k:key#0 s:element t:withscores=WITHSCORES?"},
     {.id = 1208, .name = "vcard", .run = run_vcard, .arity = 2, READ_ROW, .since = "8.0.0",

@@ -283,9 +283,13 @@ static void check(const void *value) {
 }
 
 static void note_database(struct storages *storages, uint8_t db, struct item *item, bool enters) {
-    (void)db;
     struct vector_set *set = item_value(item);
-    if (enters) key_graph_schedule(storages, &set->graph, VECTOR_SET_BUILD_WIDTH_DEFAULT);
+    if (enters) {
+        key_graph_enter(&set->graph, db, item_key(item));
+        key_graph_schedule(storages, &set->graph, VECTOR_SET_BUILD_WIDTH_DEFAULT);
+    } else {
+        key_graph_leave(&set->graph);
+    }
 }
 
 const struct item_class vector_set_class = {

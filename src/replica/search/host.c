@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/search/search_internal.h"
+#include "storages/search/index/key_graphs.h"
 #include "storages/search/schema/schema_set.h"
 
 static uint64_t now_us(struct search_host *host) {
@@ -99,6 +100,7 @@ struct search_status replica_search_status(struct replica *replica) {
     for (uint32_t i = 0; status.indexes > 0 && i < table_size(replica->sessions); i++)
         status.waiting_clients += session_awaits_index(table_at(replica->sessions, i));
     status.total = indexes_report(storages, NULL);
+    status.total.unlinked_vectors += key_graphs_unlinked(storages);
     for (uint32_t i = 0; i < status.indexes; i++) {
         enum index_state state = indexes_report(storages, schemas_at(storages, i)).state;
         status.scanning += state == INDEX_SCANNING;

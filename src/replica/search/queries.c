@@ -69,6 +69,7 @@ void search_end_query(struct search_host *host, const struct query_outcome *outc
     search->long_query_us = UINT64_MAX;
     search->spent_us += outcome->elapsed_us;
     search->linking.query_us += outcome->elapsed_us;
+    if (outcome->schema == NULL) return;
     search->statistics.query_us += outcome->elapsed_us;
     search->statistics.timeouts += outcome->result == QUERY_TIMED_OUT;
     search->read.needs_new_fields = outcome->needs_new_fields;
@@ -127,7 +128,7 @@ bool search_run(struct replica *replica, struct session *session, struct command
     storages_run(call);
     struct running_read read = search->read;
     search->read = (struct running_read){0};
-    if (read.deferred_by != NULL) {
+    if (read.has_yielded || read.deferred_by != NULL) {
         add_waiter(search, session, &read);
         return false;
     }

@@ -71,7 +71,8 @@ struct verdict search_admit(struct replica *replica, struct session *session,
                                                     : REASON_EARLIER_COMMANDS);
     if (!replica_search_has_keys(replica)) return verdict_run();
     bool is_exec = session_executes_transaction(session, request->command);
-    bool is_query = may_query(replica, request);
+    bool is_query =
+        (request->command->flags & COMMAND_QUERIES_KEY) != 0 || may_query(replica, request);
     queries->has_sent |= is_query;
     if (!queries->has_sent || (session->in_multi && !is_exec)) return verdict_run();
 

@@ -114,7 +114,7 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     if (UNLIKELY(reply.overflowed)) client_memory_refuse_read(session, &reply, before);
     if (UNLIKELY(reply.errors > 0) && reply.is_read)
         client_memory_note_failed_read(session, before);
-    if (UNLIKELY((command->flags & COMMAND_MAY_QUERY) != 0))
+    if (UNLIKELY((command->flags & COMMAND_MAY_BE_DEFERRED) != 0))
         cursors_end_attempt(replica_cursors(replica), true);
     struct reply_extent added = reply_since(&reply, (struct reply_extent){.bytes = before});
     session_end_reply(replica, session, &reply);

@@ -55,11 +55,13 @@ struct gateway_callbacks {
 
 /* The flags of the commands that are search queries or may call them. */
 enum { COMMAND_MAY_QUERY = COMMAND_READS_INDEX | COMMAND_SCRIPTED };
+#define COMMAND_MAY_BE_DEFERRED (COMMAND_MAY_QUERY | COMMAND_QUERIES_KEY)
 
 /* Makes a command wait for a search index: search/query_admission.c. It must be the last check. */
 static inline struct verdict check_queries(struct replica *replica, struct session *session,
                                            const struct request *request) {
-    if (LIKELY((request->command->flags & COMMAND_MAY_QUERY) == 0 && !session->queries.has_sent))
+    if (LIKELY((request->command->flags & COMMAND_MAY_BE_DEFERRED) == 0 &&
+               !session->queries.has_sent))
         return verdict_run();
     return replica->callbacks->admit_query(replica, session, request);
 }
@@ -67,7 +69,7 @@ static inline struct verdict check_queries(struct replica *replica, struct sessi
 /* Runs a command outside the log. Returns false if a search query in it is deferred. */
 static inline bool run_unless_deferred(struct replica *replica, struct session *session,
                                        struct command_call *call) {
-    if (UNLIKELY((call->command->flags & COMMAND_MAY_QUERY) != 0))
+    if (UNLIKELY((call->command->flags & COMMAND_MAY_BE_DEFERRED) != 0))
         return replica->callbacks->run_query(replica, session, call);
     storages_run(call);
     return true;

@@ -80,7 +80,14 @@ static void log_end(const struct graph_files *files, enum graph_file_status stat
     const struct graph_transfer *transfer = files->transfer;
     const struct log *log = &files->server->log;
     struct buffer text = {0};
-    printable_append(&text, bytes_slice(transfer->schema->name, 0, NAME_SHOWN_BYTES));
+    if (transfer->schema != NULL) {
+        buffer_append_bytes(&text, BYTES("the search index '"));
+        printable_append(&text, bytes_slice(transfer->schema->name, 0, NAME_SHOWN_BYTES));
+        buffer_append_byte(&text, '\'');
+    } else {
+        buffer_append_format(&text, "a vector set (file %016llx)",
+                             (unsigned long long)transfer->file);
+    }
     buffer_append_byte(&text, '\0');
     const char *name = text.data;
     int error = errno = files->io.error;
@@ -88,21 +95,19 @@ static void log_end(const struct graph_files *files, enum graph_file_status stat
     unsigned long long vectors = transfer->linked_vectors;
     unsigned long long took_ms = (clock_us() - files->began_us) / 1000;
     if (status == GRAPH_FILE_DONE && transfer->is_saving)
-        log_line(log, LOG_LEVEL_VERBOSE,
-                 "Saved a vector graph of the search index '%s': %llu vectors in %llu ms", name,
-                 vectors, took_ms);
+        log_line(log, LOG_LEVEL_VERBOSE, "Saved a vector graph of %s: %llu vectors in %llu ms",
+                 name, vectors, took_ms);
     else if (status == GRAPH_FILE_DONE)
-        log_line(log, LOG_LEVEL_NOTICE,
-                 "Restored a vector graph of the search index '%s': %llu vectors in %llu ms", name,
-                 vectors, took_ms);
+        log_line(log, LOG_LEVEL_NOTICE, "Restored a vector graph of %s: %llu vectors in %llu ms",
+                 name, vectors, took_ms);
     else if (transfer->is_saving && error != 0)
         log_line(log, LOG_LEVEL_WARNING,
-                 "Can't save a vector graph of the search index '%s': %s; a restart would have to "
+                 "Can't save a vector graph of %s: %s; a restart would have to "
                  "link its vectors again",
                  name, reason.text);
     else if (!transfer->is_saving && error != ENOENT)
         log_line(log, LOG_LEVEL_NOTICE,
-                 "Not using the saved vector graph of the search index '%s': %s; its vectors are "
+                 "Not using the saved vector graph of %s: %s; its vectors are "
                  "linked again",
                  name,
                  error != 0                      ? reason.text

@@ -65,6 +65,8 @@ enum command_flag {
 #define COMMAND_NEVER_GROWS (UINT64_C(1) << 33)
 /* It adds no more than its arguments and a small key: it neither converts nor pads a value. */
 #define COMMAND_ADDS_ARGUMENTS (UINT64_C(1) << 34)
+/* Outside the log, it shares the time of search queries, and may be deferred like one. */
+#define COMMAND_QUERIES_KEY (UINT64_C(1) << 35)
 
 /* Where a command's function runs.
  * LOG: in the apply of a log entry, on every node (all writes, PUBLISH, SUBSCRIBE, …).

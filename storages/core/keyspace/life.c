@@ -144,6 +144,7 @@ void storages_destroy(struct storages *storages) {
     storages_drop_source_reader(storages);
     storages_discard_indexes(storages);
     ring_leave(&storages->busy_graphs); /* Its values may be another state's garbage. */
+    ring_leave(&storages->large_graphs);
     if (storages->view != NULL) storages->view_hooks->lose(storages->view);
     for (unsigned db = 0; db < storages->databases_allocated; db++) {
         struct database *database = &storages->databases[db];

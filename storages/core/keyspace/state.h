@@ -136,10 +136,10 @@ struct storages {
     /* Node-local: the contents of those indexes, or NULL, and the function that frees them. */
     struct search_indexes *indexes;
     void (*destroy_indexes)(struct search_indexes *indexes);
-    struct ring busy_graphs;             /* node-local: search/index/key_graphs.h */
-    struct search_host *search_host;     /* node-local; borrowed; may be NULL */
-    struct query_profile *query_profile; /* node-local; NULL unless FT.PROFILE is running */
-    struct cut_state *cuts;              /* NULL until the first CLUSTER BACKUP; owned */
+    struct ring busy_graphs, large_graphs; /* node-local: search/index/key_graphs.h */
+    struct search_host *search_host;       /* node-local; borrowed; may be NULL */
+    struct query_profile *query_profile;   /* node-local; NULL unless FT.PROFILE is running */
+    struct cut_state *cuts;                /* NULL until the first CLUSTER BACKUP; owned */
     const struct storages_catalog *catalog;
     const struct view_hooks *view_hooks;   /* set while `view` is not NULL */
     struct storages_statistics statistics; /* node-local */

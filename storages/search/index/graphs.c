@@ -11,18 +11,12 @@
 #include "storages/search/index/layout.h"
 
 enum {
-    FILE_VECTORS_MIN = 1000, /* fewer are linked again within a second */
-    UNSAVED_DIVISOR = 32,    /* a graph is saved when this part of it has changed */
+    UNSAVED_DIVISOR = 32, /* a graph is saved when this part of it has changed */
     RESTORE_BYTES_PER_VECTOR = 32,
 };
 
 static struct indexer *indexer_at(const struct indexing *indexing, uint32_t position) {
     return table_at(indexing->indexers, position);
-}
-
-static void note_linking(const struct indexing *indexing, bool is_linking) {
-    struct search_host *host = indexing->storages->search_host;
-    if (host != NULL && host->note_linking != NULL) host->note_linking(host, is_linking);
 }
 
 static void end_change(struct indexer *indexer, uint32_t field) {
@@ -57,7 +51,7 @@ static struct indexer *find_work(struct indexing *indexing) {
 
 /* The turn passes on only between two vectors, so that few graphs hold temporary memory. */
 static void work_on_indexes(struct indexing *indexing, uint64_t units) {
-    note_linking(indexing, true);
+    host_note_linking(indexing->storages->search_host, true);
     for (uint64_t done = 0; done < units && has_work(indexing);) {
         struct indexer *indexer = find_work(indexing);
         uint32_t field = indexing->linking_field;
@@ -69,7 +63,7 @@ static void work_on_indexes(struct indexing *indexing, uint64_t units) {
         indexing->linking_field += !vector_graph_is_interrupted(graph);
         done += spent + table_size(indexing->indexers) + indexer->schema->field_count;
     }
-    note_linking(indexing, false);
+    host_note_linking(indexing->storages->search_host, false);
 }
 
 bool graphs_work(struct storages *storages, uint64_t units) {
@@ -82,32 +76,40 @@ bool graphs_work(struct storages *storages, uint64_t units) {
 
 /* --- choosing files --------------------------------------------------------------------------- */
 
-/* A graph of a built index. */
+/* A graph of a built index, or a large one of a key. */
 struct graph_place {
     uint32_t position, field; /* the next one to look at */
-    struct indexer *indexer;
-    struct indexed_field *found;
+    struct indexer *indexer;  /* one of these two is NULL */
+    struct key_graph *of_key;
+    struct vector_graph *graph;
+    struct graph_file_state *state;
 };
 
-static bool next_graph(const struct indexing *indexing, struct graph_place *place) {
+static bool next_graph(struct storages *storages, struct graph_place *place) {
+    const struct indexing *indexing = place->of_key == NULL ? indexing_of(storages) : NULL;
     for (; indexing != NULL && place->position < table_size(indexing->indexers);
          place->position++, place->field = 0) {
         struct indexer *indexer = place->indexer = indexer_at(indexing, place->position);
         if (!indexer->was_built || indexer->contents->graph_count == 0) continue;
         while (place->field < indexer->schema->field_count) {
-            place->found = &indexer->contents->fields[place->field++];
-            if (place->found->graph != NULL) return true;
+            struct indexed_field *field = &indexer->contents->fields[place->field++];
+            place->graph = field->graph;
+            place->state = &field->file_state;
+            if (field->graph != NULL) return true;
         }
     }
-    return false;
+    struct key_graph *next = key_graphs_next_large(storages, place->of_key);
+    if (next == NULL) return false;
+    *place = (struct graph_place){.of_key = next, .graph = next->graph, .state = &next->file_state};
+    return true;
 }
 
 static uint64_t file_of(const struct schema *schema, uint32_t field) {
     return hash_bytes(schema->fields[field].name, hash_bytes(schema->name, 0));
 }
 
-static bool deserves_file(const struct indexed_field *field) {
-    return vector_store_count(field->vectors) >= FILE_VECTORS_MIN;
+static bool deserves_file(const struct vector_store *vectors) {
+    return vector_store_count(vectors) >= GRAPH_FILE_VECTORS_MIN;
 }
 
 void graphs_list_files(struct storages *storages, struct buffer *files) {
@@ -118,100 +120,124 @@ void graphs_list_files(struct storages *storages, struct buffer *files) {
         for (uint32_t k = 0; k < indexer->schema->field_count; k++) {
             const struct schema_field *field = &indexer->schema->fields[k];
             if (field->type != SCHEMA_VECTOR || field->vector.algorithm != VECTOR_HNSW) continue;
-            if (!indexer->was_built || deserves_file(&indexer->contents->fields[k]))
+            if (!indexer->was_built || deserves_file(indexer->contents->fields[k].vectors))
                 buffer_append_u64(files, file_of(indexer->schema, k));
             else
-                indexer->contents->fields[k].has_file = false;
+                indexer->contents->fields[k].file_state.exists = false;
         }
     }
+    for (struct key_graph *graph = NULL; (graph = key_graphs_next_large(storages, graph)) != NULL;)
+        buffer_append_u64(files, graph->file);
 }
 
 void graphs_forget_files(struct storages *storages) {
-    const struct indexing *indexing = indexing_of(storages);
-    for (struct graph_place place = {0}; next_graph(indexing, &place);)
-        place.found->has_file = false;
+    for (struct graph_place place = {0}; next_graph(storages, &place);)
+        place.state->exists = false;
 }
 
-static struct graph_transfer *begin_transfer(struct graph_place place) {
+static struct graph_transfer *begin_transfer(struct storages *storages, struct graph_place place) {
     struct indexer *indexer = place.indexer;
-    CHECK(indexer->indexing->transfer == NULL);
-    struct graph_transfer *transfer = memory_allocate(sizeof(*transfer));
-    *transfer =
-        (struct graph_transfer){.file = file_of(indexer->schema, place.field - 1),
-                                .size_estimate = graph_file_size_estimate(place.found->graph),
-                                .schema = schema_retain(indexer->schema),
-                                .field = place.field - 1,
-                                .indexer = indexer,
-                                .changes = vector_graph_report(place.found->graph).changes};
-    return indexer->indexing->transfer = transfer;
+    struct graph_transfer **own =
+        indexer != NULL ? &indexer->indexing->transfer : &place.of_key->transfer;
+    CHECK(*own == NULL);
+    *own = memory_allocate(sizeof(**own));
+    **own = (struct graph_transfer){
+        .file = indexer != NULL ? file_of(indexer->schema, place.field - 1) : place.of_key->file,
+        .size_estimate = graph_file_size_estimate(place.graph),
+        .schema = indexer != NULL ? schema_retain(indexer->schema) : NULL,
+        .field = place.field - 1,
+        .indexer = indexer,
+        .of_key = place.of_key,
+        .host = storages->search_host,
+        .changes = vector_graph_report(place.graph).changes};
+    return *own;
+}
+
+/* An index keeps totals over its graphs, so these two enclose each change. */
+static void begin_step(const struct graph_transfer *transfer) {
+    if (transfer->indexer != NULL)
+        contents_begin_vector_change(transfer->indexer->contents, transfer->field);
+}
+
+static void end_step(const struct graph_transfer *transfer) {
+    if (transfer->indexer != NULL) end_change(transfer->indexer, transfer->field);
 }
 
 struct graph_transfer *graphs_begin_restore(struct storages *storages) {
-    const struct indexing *indexing = indexing_of(storages);
     struct search_host *host = storages->search_host;
-    for (struct graph_place place = {0}; next_graph(indexing, &place);) {
-        struct indexed_field *field = place.found;
-        if (field->has_looked_for_file) continue;
-        field->has_looked_for_file = true;
-        struct graph_report report = vector_graph_report(field->graph);
-        if (!deserves_file(field) || report.unlinked < report.linked) continue;
+    for (struct graph_place place = {0}; next_graph(storages, &place);) {
+        if (place.of_key != NULL && vector_graph_has_work(place.graph))
+            key_graph_schedule(storages, place.of_key, place.of_key->build_width);
+        if (place.state->has_looked) continue;
+        place.state->has_looked = true;
+        struct graph_report report = vector_graph_report(place.graph);
+        if (!deserves_file(vector_graph_store(place.graph)) || report.unlinked < report.linked)
+            continue;
         if (host != NULL && host->may_grow != NULL &&
             !host->may_grow(host, report.unlinked * RESTORE_BYTES_PER_VECTOR))
             continue;
-        struct graph_transfer *transfer = begin_transfer(place);
-        contents_begin_vector_change(place.indexer->contents, transfer->field);
-        transfer->restorer = graph_restorer_create(field->graph);
-        end_change(place.indexer, transfer->field);
+        struct graph_transfer *transfer = begin_transfer(storages, place);
+        begin_step(transfer);
+        transfer->restorer = graph_restorer_create(place.graph);
+        end_step(transfer);
         return transfer;
     }
     return NULL;
 }
 
 /* 0 if there are too few for a new file. */
-static uint64_t unsaved_changes(const struct indexed_field *field) {
-    struct graph_report report = vector_graph_report(field->graph);
-    if (!field->has_looked_for_file || report.linked < FILE_VECTORS_MIN) return 0;
-    uint64_t changes = field->has_file ? report.changes - field->saved_changes : report.linked;
+static uint64_t unsaved_changes(const struct graph_place *place) {
+    struct graph_report report = vector_graph_report(place->graph);
+    const struct graph_file_state *state = place->state;
+    if (!state->has_looked || report.linked < GRAPH_FILE_VECTORS_MIN) return 0;
+    uint64_t changes = state->exists ? report.changes - state->saved_changes : report.linked;
     return changes >= report.linked / UNSAVED_DIVISOR ? changes : 0;
 }
 
 struct graph_transfer *graphs_begin_save(struct storages *storages, uint64_t spare_bytes) {
-    const struct indexing *indexing = indexing_of(storages);
     struct graph_place best = {0};
     uint64_t most = 0;
-    for (struct graph_place place = {0}; next_graph(indexing, &place);) {
-        uint64_t changes = unsaved_changes(place.found);
+    for (struct graph_place place = {0}; next_graph(storages, &place);) {
+        uint64_t changes = unsaved_changes(&place);
         /* A first file has to leave room for its successor. */
-        uint64_t size =
-            graph_file_size_estimate(place.found->graph) * (place.found->has_file ? 1 : 2);
+        uint64_t size = graph_file_size_estimate(place.graph) * (place.state->exists ? 1 : 2);
         if (changes <= most || size > spare_bytes) continue;
         best = place;
         most = changes;
     }
     if (most == 0) return NULL;
-    struct graph_transfer *transfer = begin_transfer(best);
+    struct graph_transfer *transfer = begin_transfer(storages, best);
     transfer->is_saving = true;
     /* Clients cannot choose vectors whose hashes collide without knowing the seed. */
-    transfer->saver = graph_saver_create(best.found->graph, random_mix(storages->hash_seed));
+    transfer->saver = graph_saver_create(best.graph, random_mix(storages->hash_seed));
     return transfer;
 }
 
 /* --- a transfer ------------------------------------------------------------------------------- */
 
+/* Without a graph once that is gone. */
+static struct graph_place place_of(const struct graph_transfer *transfer) {
+    struct key_graph *of_key = transfer->of_key;
+    if (of_key != NULL)
+        return (struct graph_place){.graph = of_key->graph, .state = &of_key->file_state};
+    if (transfer->indexer == NULL) return (struct graph_place){0};
+    struct indexed_field *field = &transfer->indexer->contents->fields[transfer->field];
+    return (struct graph_place){.graph = field->graph, .state = &field->file_state};
+}
+
 enum graph_file_status graph_transfer_step(struct graph_transfer *transfer, uint64_t units,
                                            struct bytes *input, struct buffer *output) {
     if (transfer->indexer != NULL) (void)indexing_of(transfer->indexer->indexing->storages);
-    struct indexer *indexer = transfer->indexer;
-    if (indexer == NULL) return GRAPH_FILE_OUTDATED;
-    note_linking(indexer->indexing, true);
-    contents_begin_vector_change(indexer->contents, transfer->field);
+    const struct vector_graph *graph = place_of(transfer).graph;
+    if (graph == NULL) return GRAPH_FILE_OUTDATED;
+    host_note_linking(transfer->host, true);
+    begin_step(transfer);
     enum graph_file_status status = transfer->is_saving
                                         ? graph_saver_step(transfer->saver, units, output)
                                         : graph_restorer_step(transfer->restorer, units, input);
-    end_change(indexer, transfer->field);
-    note_linking(indexer->indexing, false);
-    transfer->linked_vectors =
-        vector_graph_report(indexer->contents->fields[transfer->field].graph).linked;
+    end_step(transfer);
+    host_note_linking(transfer->host, false);
+    transfer->linked_vectors = vector_graph_report(graph).linked;
     return status;
 }
 
@@ -226,15 +252,26 @@ void indexer_leave_transfer(const struct indexer *indexer) {
     transfer->indexer = NULL;
 }
 
+void key_graph_leave_transfer(struct key_graph *graph) {
+    if (graph->transfer == NULL) return;
+    graph_saver_destroy(graph->transfer->saver);
+    graph_restorer_destroy(graph->transfer->restorer);
+    graph->transfer->of_key = NULL;
+    graph->transfer = NULL;
+}
+
 void graph_transfer_end(struct graph_transfer *transfer, bool has_file) {
+    struct graph_file_state *state = place_of(transfer).state;
+    if (state != NULL && has_file) {
+        state->saved_changes = transfer->changes;
+        state->exists = true;
+    }
     struct indexer *indexer = transfer->indexer;
     if (indexer != NULL) {
-        struct indexed_field *field = &indexer->contents->fields[transfer->field];
-        if (has_file) field->saved_changes = transfer->changes;
-        field->has_file |= has_file;
         indexer_leave_transfer(indexer);
         indexer_review(indexer);
     }
-    schema_release(transfer->schema);
+    if (transfer->of_key != NULL) key_graph_leave_transfer(transfer->of_key);
+    if (transfer->schema != NULL) schema_release(transfer->schema);
     memory_release(transfer);
 }

@@ -16,8 +16,8 @@ struct query_grant {
 
 enum query_result { QUERY_ANSWERED, QUERY_TIMED_OUT, QUERY_DEFERRED };
 struct query_outcome {
-    enum query_result result; /* other errors count as answers */
-    const struct schema *schema;
+    enum query_result result;    /* other errors count as answers */
+    const struct schema *schema; /* NULL for the query of a vector set */
     uint64_t elapsed_us;
     bool needs_new_fields; /* QUERY_DEFERRED: it has to wait for the scan of FT.ALTER */
 };
@@ -52,3 +52,7 @@ struct search_host {
     struct query_grant (*begin_query)(struct search_host *host);
     void (*end_query)(struct search_host *host, const struct query_outcome *outcome);
 };
+
+static inline void host_note_linking(struct search_host *host, bool is_linking) {
+    if (host != NULL && host->note_linking != NULL) host->note_linking(host, is_linking);
+}

@@ -1,18 +1,19 @@
 /* key_graphs.c: see key_graphs.h. */
 #include "storages/search/index/key_graphs.h"
 
+#include "base/hash.h"
 #include "storages/core/keyspace/state.h"
-#include "storages/core/keyspace/work.h"
-#include "storages/search/index/host.h"
+#include "storages/search/index/graphs.h"
+#include "storages/search/index/guard.h"
 
-enum { UNITS_PER_TURN = 40 };
+enum { UNITS_PER_TURN = 40, MOVED_BYTES_PER_UNIT = 8, SMALL_GRAPHS_COUNTED = 1000 };
 
 void key_graph_init(struct key_graph *graph, const struct graph_parameters *parameters) {
     *graph = (struct key_graph){.graph = vector_graph_create(parameters)};
 }
 
 bool key_graph_clear_some(struct key_graph *graph, uint64_t *budget) {
-    ring_leave(&graph->busy);
+    key_graph_leave(graph);
     if (graph->graph != NULL && vector_graph_destroy_some(graph->graph, budget))
         graph->graph = NULL;
     return graph->graph == NULL;
@@ -23,10 +24,29 @@ void key_graph_add(struct key_graph *graph, struct bytes vector, uint32_t *owner
     if (*owner >= graph->slots_used) graph->slots_used = *owner + 1;
 }
 
+void key_graph_enter(struct key_graph *graph, uint8_t db, struct bytes key) {
+    graph->file = hash_bytes(key, db);
+}
+
+static void give_up_file(struct key_graph *graph) {
+    key_graph_leave_transfer(graph);
+    ring_leave(&graph->large);
+    graph->file_state = (struct graph_file_state){0};
+}
+
+void key_graph_leave(struct key_graph *graph) {
+    give_up_file(graph);
+    ring_leave(&graph->busy);
+}
+
 void key_graph_schedule(struct storages *storages, struct key_graph *graph, uint32_t build_width) {
     bool is_idle = graph->busy.next == NULL;
     if (is_idle || build_width > graph->build_width) graph->build_width = build_width;
     if (is_idle) ring_append(&storages->busy_graphs, &graph->busy);
+    if (vector_store_count(vector_graph_store(graph->graph)) < GRAPH_FILE_VECTORS_MIN)
+        give_up_file(graph);
+    else if (graph->large.next == NULL)
+        ring_append(&storages->large_graphs, &graph->large);
 }
 
 /* --- working ---------------------------------------------------------------------------------- */
@@ -40,9 +60,25 @@ bool key_graphs_may_link(const struct storages *storages) {
     return host == NULL || host->omits_graphs == NULL || !host->omits_graphs(host);
 }
 
-static void note_linking(const struct storages *storages, bool is_linking) {
-    struct search_host *host = storages->search_host;
-    if (host != NULL && host->note_linking != NULL) host->note_linking(host, is_linking);
+struct key_graph *key_graphs_next_large(const struct storages *storages,
+                                        struct key_graph *previous) {
+    struct ring *next = previous == NULL ? storages->large_graphs.next : previous->large.next;
+    if (next == NULL || next == &storages->large_graphs || !key_graphs_may_link(storages))
+        return NULL;
+    return (struct key_graph *)(void *)((char *)next - offsetof(struct key_graph, large));
+}
+
+uint64_t key_graphs_unlinked(const struct storages *storages) {
+    if (!key_graphs_may_link(storages)) return 0;
+    uint64_t count = 0;
+    for (struct key_graph *graph = NULL; (graph = key_graphs_next_large(storages, graph)) != NULL;)
+        count += vector_graph_report(graph->graph).unlinked;
+    const struct ring *busy = &storages->busy_graphs, *at = busy->next;
+    for (unsigned i = 0; i < SMALL_GRAPHS_COUNTED && at != NULL && at != busy; i++, at = at->next) {
+        const struct key_graph *graph = (const void *)at;
+        if (graph->large.next == NULL) count += vector_graph_report(graph->graph).unlinked;
+    }
+    return count;
 }
 
 /* Returns the units spent, which are 0 if nothing is to do. */
@@ -52,45 +88,78 @@ static uint64_t link_some(const struct storages *storages, struct key_graph *gra
     return vector_graph_work(graph->graph, units);
 }
 
-/* Empties the highest slot. Returns false if the graph is dense enough. */
-static bool compact_one(struct key_graph *graph) {
-    if (graph->slots_used <= vector_graph_slots_wanted(graph->graph)) return false;
+/* Empties the highest slot. Returns the units spent, which are 0 if the graph is dense enough.
+ * During a restore, no sweep frees the lower slots. */
+static uint64_t compact_one(struct key_graph *graph) {
+    if (graph->transfer != NULL && !graph->transfer->is_saving) return 0;
+    if (graph->slots_used <= vector_graph_slots_wanted(graph->graph)) return 0;
     const struct vector_store *store = vector_graph_store(graph->graph);
     uint32_t slot = --graph->slots_used;
     uint32_t *owner = (uint32_t *)(uintptr_t)vector_store_owner(store, slot);
-    if (owner == NULL) return true;
-    key_graph_add(graph, vector_store_vector(store, slot), owner);
+    if (owner == NULL) return 1;
+    struct bytes vector = vector_store_vector(store, slot);
+    key_graph_add(graph, vector, owner);
     vector_graph_remove(graph->graph, slot);
-    return true;
+    return UNITS_PER_TURN + vector.size / MOVED_BYTES_PER_UNIT;
 }
 
 bool key_graphs_have_work(const struct storages *storages) {
-    return storages->busy_graphs.next != NULL && key_graphs_may_link(storages);
+    return storages->busy_graphs.next != NULL;
 }
 
-/* The turn passes on only between two vectors, so that few graphs hold temporary memory. */
+/* The turn passes on only between two vectors, so that few graphs hold temporary memory. A node
+ * that builds no graphs only compacts. */
 void key_graphs_work(struct storages *storages, uint64_t units) {
     if (!key_graphs_have_work(storages)) return;
-    note_linking(storages, true);
+    bool may_link = key_graphs_may_link(storages);
+    struct search_host *host = may_link ? storages->search_host : NULL;
+    host_note_linking(host, true);
     struct ring *busy = &storages->busy_graphs;
     for (uint64_t done = 0; done < units && busy->next != NULL; done += UNITS_PER_TURN) {
         struct key_graph *graph = (struct key_graph *)(void *)busy->next;
-        uint64_t spent = link_some(storages, graph, units - done);
+        uint64_t spent = may_link ? link_some(storages, graph, units - done) : 0;
+        if (spent == 0) spent = compact_one(graph);
         done += spent;
         if (vector_graph_is_interrupted(graph->graph)) continue;
         ring_leave(&graph->busy);
-        if (spent > 0 || compact_one(graph)) ring_append(busy, &graph->busy);
+        if (spent > 0) ring_append(busy, &graph->busy);
     }
-    note_linking(storages, false);
+    host_note_linking(host, false);
 }
 
 bool key_graph_complete(struct storages *storages, struct key_graph *graph, uint64_t units) {
     if (!key_graphs_may_link(storages)) return false;
-    note_linking(storages, true);
-    for (uint64_t done = 0, spent = 1; done < units && spent > 0; done += spent) {
+    host_note_linking(storages->search_host, true);
+    for (uint64_t done = 0, spent = 1; done < units && spent > 0; done += spent)
         spent = link_some(storages, graph, units - done);
-        work_add(storages, spent);
-    }
-    note_linking(storages, false);
+    host_note_linking(storages->search_host, false);
     return !vector_graph_has_work(graph->graph) && vector_graph_report(graph->graph).unlinked == 0;
+}
+
+/* --- queries ---------------------------------------------------------------------------------- */
+
+/* Without a clock, time is estimated from the work. */
+static uint64_t clock_of(const struct storages *storages) {
+    struct search_host *host = storages->search_host;
+    return host->now_us != NULL ? host->now_us(host) : storages->work.done / GUARD_UNITS_PER_US;
+}
+
+/* One that cannot be deferred runs anyway, because command-budget limits it. */
+void key_graphs_run_query(struct command_call *call, void (*run)(struct command_call *call)) {
+    struct search_host *host = call->storages->search_host;
+    if (!call->is_node_local || host == NULL || host->begin_query == NULL) {
+        run(call);
+        return;
+    }
+    struct query_grant grant = host->begin_query(host);
+    struct query_outcome outcome = {.result = QUERY_ANSWERED};
+    if (grant.may_defer && grant.limit_us == 0) {
+        call->has_failed = true;
+        outcome.result = QUERY_DEFERRED;
+    } else {
+        uint64_t began_us = clock_of(call->storages);
+        run(call);
+        outcome.elapsed_us = clock_of(call->storages) - began_us;
+    }
+    host->end_query(host, &outcome);
 }

@@ -5,8 +5,9 @@
 #pragma once
 
 #include "storages/core/structures/ring.h"
-#include "storages/search/vector/vector_graph.h"
+#include "storages/search/vector/graph_file.h"
 
+struct command_call;
 struct storages;
 
 /* The owner of each vector is the address of a uint32_t that has its slot. The work moves vectors
@@ -16,6 +17,11 @@ struct key_graph {
     struct vector_graph *graph;
     uint32_t build_width;
     uint32_t slots_used; /* no vector has a slot from here on */
+
+    struct ring large; /* with storages->large_graphs while it deserves a file */
+    uint64_t file;     /* the number of that file */
+    struct graph_file_state file_state;
+    struct graph_transfer *transfer; /* or NULL */
 };
 
 void key_graph_init(struct key_graph *graph, const struct graph_parameters *parameters);
@@ -23,16 +29,29 @@ void key_graph_init(struct key_graph *graph, const struct graph_parameters *para
 bool key_graph_clear_some(struct key_graph *graph, uint64_t *budget);
 
 void key_graph_add(struct key_graph *graph, struct bytes vector, uint32_t *owner);
-/* Call after a change, and when its key enters a database. The vectors that are unlinked now get at
- * least this build width. */
+/* Call when its key enters a database, and then schedule it. */
+void key_graph_enter(struct key_graph *graph, uint8_t db, struct bytes key);
+/* Call when its key leaves a database. Ends all work on it. */
+void key_graph_leave(struct key_graph *graph);
+void key_graph_leave_transfer(struct key_graph *graph); /* graphs.c */
+/* Call after a change. The vectors that are unlinked now get at least this build width. */
 void key_graph_schedule(struct storages *storages, struct key_graph *graph, uint32_t build_width);
 
 /* The kernels of this node, or NULL. */
 const struct vector_kernels *key_graphs_kernels(const struct storages *storages);
-/* False on a node that builds no graphs. */
+/* False if this node builds no graphs. */
 bool key_graphs_may_link(const struct storages *storages);
+/* Iterates over the graphs that deserve a file. NULL begins and ends the iteration. */
+struct key_graph *key_graphs_next_large(const struct storages *storages,
+                                        struct key_graph *previous);
+/* The vectors that wait to be linked. It counts only the next thousand of the small graphs. */
+uint64_t key_graphs_unlinked(const struct storages *storages);
 bool key_graphs_have_work(const struct storages *storages);
 /* Works for about so many units, on the graphs in turns. */
 void key_graphs_work(struct storages *storages, uint64_t units);
 /* Links and sweeps one graph, for a command that needs its links. Returns true if that is done. */
 bool key_graph_complete(struct storages *storages, struct key_graph *graph, uint64_t units);
+
+/* Runs a command with COMMAND_QUERIES_KEY within the time that the node gives to search queries. It
+ * may be deferred instead, and then has failed without a reply. */
+void key_graphs_run_query(struct command_call *call, void (*run)(struct command_call *call));

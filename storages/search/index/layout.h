@@ -3,6 +3,7 @@
 
 #include "base/table.h"
 #include "storages/search/index/index.h"
+#include "storages/search/vector/graph_file.h"
 
 /* Its terms are the positions of fields, as two bytes. */
 enum { DICTIONARY_MISSING = DICTIONARY_STEMS + 1 };
@@ -45,10 +46,7 @@ struct indexed_field {
     struct vector_store *vectors;
     struct vector_graph *graph; /* or NULL; it owns the store */
     uint64_t invalid_keys;      /* because of their value in this field */
-
-    /* graphs.c */
-    bool has_looked_for_file, has_file;
-    uint64_t saved_changes; /* the graph's changes that its file has */
+    struct graph_file_state file_state;
 };
 
 struct search_index {

@@ -21,6 +21,14 @@ enum graph_file_status {
     GRAPH_FILE_CORRUPT,
 };
 
+enum { GRAPH_FILE_VECTORS_MIN = 1000 }; /* fewer are linked again within a second */
+
+/* What the owner of a graph knows about its file. */
+struct graph_file_state {
+    bool has_looked, exists;
+    uint64_t saved_changes; /* the graph's changes that the file has */
+};
+
 /* The graph must outlive a saver or restorer. */
 struct graph_saver;
 struct graph_saver *graph_saver_create(const struct vector_graph *graph, uint64_t seed);

@@ -14,6 +14,7 @@ enum { COST_OF_SCANNED = 12, SCANNED_BYTES_PER_UNIT = 24, COST_OF_KEPT = 40 };
 enum { EXACT_UNITS_MAX = 20000 };
 /* Redis examines FILTER-EF nodes, by default 100 for each result, and also their neighbors. */
 enum { FILTER_EFFORT_PER_RESULT = 100, CANDIDATES_PER_EFFORT = 8, WIDENING = 4 };
+enum { EXTRA_WIDTH = 4, EXTRA_WIDTH_DIVISOR = 4 };
 
 /* --- distances -------------------------------------------------------------------------------- */
 
@@ -106,15 +107,20 @@ static bool spend(void *context, uint64_t units, uint64_t bytes) {
     return work_try(finding->call, units);
 }
 
-/* Returns false if a scan has to answer. Sets *is_final if a wider search would add nothing. */
+/* Returns false if a scan has to answer. Sets *is_final if a wider search would add nothing. A
+ * search often misses its farthest candidates. So it keeps more than the width, and an EF gives no
+ * lower recall than in Redis. */
 static bool search_once(struct finding *finding, const struct vector_probe *probe, uint32_t width,
                         bool *is_final) {
     const struct vector_set *set = finding->yardstick.set;
-    /* With Q8, the graph's order differs slightly from that of the distances. */
-    uint64_t taken = finding->query->filter == NULL ? 2 * finding->wanted : width;
-    struct graph_search search = {probe, taken < width ? (uint32_t)taken : width, width, spend,
-                                  finding};
-    if (vector_graph_search_units(set->graph.graph, width) >= finding->units_left ||
+    struct graph_search search = {probe, width, 2 * width, spend, finding};
+    if (finding->query->filter == NULL) {
+        search.width = width + width / EXTRA_WIDTH_DIVISOR + EXTRA_WIDTH;
+        /* With Q8, the graph's order differs slightly from that of the distances. */
+        search.wanted =
+            2 * finding->wanted < search.width ? 2 * (uint32_t)finding->wanted : search.width;
+    }
+    if (vector_graph_search_units(set->graph.graph, search.width) >= finding->units_left ||
         !spend(finding, (uint64_t)search.wanted * COST_OF_KEPT, search.wanted * sizeof(uint32_t)))
         return false;
     uint32_t *slots = memory_allocate(search.wanted * sizeof(*slots));
@@ -143,7 +149,8 @@ static bool search_graph(struct finding *finding) {
         vector_probe_create(key_graphs_kernels(finding->call->storages), format_shape(set->format),
                             query->vector.bytes);
     bool is_final = false;
-    while (!is_final && width < size && search_once(finding, probe, (uint32_t)width, &is_final)) {
+    while (!is_final && width < size / 2 &&
+           search_once(finding, probe, (uint32_t)width, &is_final)) {
         is_final |= width >= width_max;
         width = WIDENING * width < width_max ? WIDENING * width : width_max;
     }

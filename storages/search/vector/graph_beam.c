@@ -55,14 +55,16 @@ void neighbors_sort(neighbor *neighbors, uint32_t count) {
 
 /* --- seen slots ------------------------------------------------------------------------------- */
 
+/* Whether a slot is new cannot be predicted, so only a collision takes a branch. */
 static bool see(struct beam *beam, uint32_t slot) {
     uint32_t mask = beam->seen_capacity - 1;
     uint32_t at = (uint32_t)(slot * 0x9e3779b97f4a7c15u >> 32) & mask;
-    for (; beam->seen[at] != NO_SLOT; at = (at + 1) & mask)
-        if (beam->seen[at] == slot) return false;
+    while ((uint64_t)(beam->seen[at] ^ slot) * (beam->seen[at] ^ NO_SLOT) != 0)
+        at = (at + 1) & mask;
+    bool is_new = beam->seen[at] == NO_SLOT;
     beam->seen[at] = slot;
-    beam->seen_count++;
-    return true;
+    beam->seen_count += is_new;
+    return is_new;
 }
 
 static void forget_seen(struct beam *beam) {
@@ -156,6 +158,8 @@ static void meet(struct beam *beam, neighbor met) {
     if (!is_near_enough(beam, met)) return;
     const struct vector_graph *graph = beam->graph;
     const struct graph_node *node = node_at(graph, neighbor_slot(met));
+    prefetch_line(node); /* Its links are likely to be followed. */
+    prefetch_line((const char *)node + LINE_SIZE);
     heap_push(&beam->open, met);
     bool is_wanted = !slot_set_has(&graph->unlinked, neighbor_slot(met));
     if (beam->level == 0 && beam->is_for_query)
@@ -193,8 +197,10 @@ void beam_step(struct beam *beam, const struct vector_probe *probe) {
     if (beam->seen_count + list->count > beam->seen_capacity / 2) grow_seen(beam);
     neighbor met[GRAPH_LIST_MAX];
     uint32_t count = 0;
-    for (uint32_t i = 0; i < list->count; i++)
-        if (see(beam, list->slots[i])) met[count++] = list->slots[i];
+    for (uint32_t i = 0; i < list->count; i++) {
+        met[count] = list->slots[i];
+        count += see(beam, list->slots[i]);
+    }
     graph_measure_all(graph, probe, met, count);
     for (uint32_t i = 0; i < count; i++)
         meet(beam, met[i]);

@@ -104,12 +104,14 @@ SPECIALIZED double count_differing_bits(const char *a, const char *b, size_t siz
     apply(FLOAT32, __VA_ARGS__) apply(FLOAT64, __VA_ARGS__) apply(BFLOAT16, __VA_ARGS__)           \
         apply(FLOAT16, __VA_ARGS__) apply(INT8, __VA_ARGS__) apply(UINT8, __VA_ARGS__)
 
-#define DEFINE_KERNELS(type, set, attributes, convert)                                             \
+#define DEFINE_KERNELS(type, set, attributes, convert, byte_product)                               \
     static attributes double set##_distance_##type(const char *a, const char *b, size_t count) {   \
         return sum_terms(a, b, count, VECTOR_##type, false, convert);                              \
     }                                                                                              \
     static attributes double set##_product_##type(const char *a, const char *b, size_t count) {    \
-        return sum_terms(a, b, count, VECTOR_##type, true, convert);                               \
+        vector_kernel *own = VECTOR_##type == VECTOR_INT8 ? (byte_product) : NULL;                 \
+        return own != NULL ? own(a, b, count)                                                      \
+                           : sum_terms(a, b, count, VECTOR_##type, true, convert);                 \
     }
 
 /* NOLINTEND(bugprone-macro-parentheses) */
@@ -125,9 +127,9 @@ static inline void convert_natively(float *out, const char *halves) {
         out[i] = elements[i];
 }
 
-FOR_EACH_TYPE(DEFINE_KERNELS, baseline, , convert_natively)
+FOR_EACH_TYPE(DEFINE_KERNELS, baseline, , convert_natively, NULL)
 #else
-FOR_EACH_TYPE(DEFINE_KERNELS, baseline, , NULL)
+FOR_EACH_TYPE(DEFINE_KERNELS, baseline, , NULL, NULL)
 #endif
 
 static double baseline_bits(const char *a, const char *b, size_t size) {
@@ -148,7 +150,24 @@ static inline WITH_AVX2 void convert_with_f16c(float *out, const char *halves) {
         _mm256_storeu_ps(out + i, _mm256_cvtph_ps(_mm_loadu_si128((const void *)(halves + 2 * i))));
 }
 
-FOR_EACH_TYPE(DEFINE_KERNELS, avx2, WITH_AVX2, convert_with_f16c)
+static inline WITH_AVX2 __m256i multiply_bytes(const char *a, const char *b) {
+    return _mm256_madd_epi16(_mm256_cvtepi8_epi16(_mm_loadu_si128((const void *)a)),
+                             _mm256_cvtepi8_epi16(_mm_loadu_si128((const void *)b)));
+}
+
+/* The compiler does not find the instruction that multiplies and adds pairs. */
+static inline WITH_AVX2 double byte_product_with_avx2(const char *a, const char *b, size_t count) {
+    __m256i sums = _mm256_setzero_si256();
+    for (; count >= SUMS; count -= SUMS, a += SUMS, b += SUMS)
+        sums = _mm256_add_epi32(sums, _mm256_add_epi32(multiply_bytes(a, b),
+                                                       multiply_bytes(a + SUMS / 2, b + SUMS / 2)));
+    __m128i half = _mm_add_epi32(_mm256_castsi256_si128(sums), _mm256_extracti128_si256(sums, 1));
+    half = _mm_add_epi32(half, _mm_srli_si128(half, 8));
+    half = _mm_add_epi32(half, _mm_srli_si128(half, 4));
+    return _mm_cvtsi128_si32(half) + sum_integers(a, b, count, VECTOR_INT8, true);
+}
+
+FOR_EACH_TYPE(DEFINE_KERNELS, avx2, WITH_AVX2, convert_with_f16c, byte_product_with_avx2)
 
 static WITH_AVX2 double avx2_bits(const char *a, const char *b, size_t size) {
     return count_differing_bits(a, b, size);

@@ -238,7 +238,8 @@ static void reply_similar(struct command_call *call, const struct similarity_opt
     }
 }
 
-static void find_similar(struct command_call *call) {
+static void find_similar(struct command_call *call, bool may_defer) {
+    (void)may_defer;
     struct vector_set *set;
     if (!open_set(call, &set)) return;
     if (set == NULL) {
@@ -338,7 +339,7 @@ static void reply_links(struct command_call *call, const struct vector_set *set,
     yardstick_clear(&yardstick);
 }
 
-static void list_links(struct command_call *call) {
+static void list_links(struct command_call *call, bool may_defer) {
     struct vector_set *set;
     bool with_scores = call->count == 4 && command_option(call, 3, "WITHSCORES");
     if (call->count > 3 && !with_scores) {
@@ -352,6 +353,8 @@ static void list_links(struct command_call *call) {
     else if (!call->is_node_local)
         reply_error(call->reply, "ERR each node has its own links, so VLINKS cannot run in a "
                                  "transaction or script that is replicated: send it alone");
+    else if (may_defer && key_graph_is_restoring(&set->graph))
+        call->has_failed = true;
     else if (link_element(call, set, element->slot))
         reply_links(call, set, element, with_scores);
 }

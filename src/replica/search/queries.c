@@ -69,7 +69,10 @@ void search_end_query(struct search_host *host, const struct query_outcome *outc
     search->long_query_us = UINT64_MAX;
     search->spent_us += outcome->elapsed_us;
     search->linking.query_us += outcome->elapsed_us;
-    if (outcome->schema == NULL) return;
+    if (outcome->schema == NULL) {
+        search->read.has_yielded |= outcome->result == QUERY_DEFERRED;
+        return;
+    }
     search->statistics.query_us += outcome->elapsed_us;
     search->statistics.timeouts += outcome->result == QUERY_TIMED_OUT;
     search->read.needs_new_fields = outcome->needs_new_fields;

@@ -39,6 +39,10 @@ void key_graph_leave(struct key_graph *graph) {
     ring_leave(&graph->busy);
 }
 
+bool key_graph_is_restoring(const struct key_graph *graph) {
+    return graph->transfer != NULL && !graph->transfer->is_saving;
+}
+
 void key_graph_schedule(struct storages *storages, struct key_graph *graph, uint32_t build_width) {
     bool is_idle = graph->busy.next == NULL;
     if (is_idle || build_width > graph->build_width) graph->build_width = build_width;
@@ -91,7 +95,7 @@ static uint64_t link_some(const struct storages *storages, struct key_graph *gra
 /* Empties the highest slot. Returns the units spent, which are 0 if the graph is dense enough.
  * During a restore, no sweep frees the lower slots. */
 static uint64_t compact_one(struct key_graph *graph) {
-    if (graph->transfer != NULL && !graph->transfer->is_saving) return 0;
+    if (key_graph_is_restoring(graph)) return 0;
     if (graph->slots_used <= vector_graph_slots_wanted(graph->graph)) return 0;
     const struct vector_store *store = vector_graph_store(graph->graph);
     uint32_t slot = --graph->slots_used;
@@ -145,21 +149,21 @@ static uint64_t clock_of(const struct storages *storages) {
 }
 
 /* One that cannot be deferred runs anyway, because command-budget limits it. */
-void key_graphs_run_query(struct command_call *call, void (*run)(struct command_call *call)) {
+void key_graphs_run_query(struct command_call *call,
+                          void (*run)(struct command_call *call, bool may_defer)) {
     struct search_host *host = call->storages->search_host;
     if (!call->is_node_local || host == NULL || host->begin_query == NULL) {
-        run(call);
+        run(call, false);
         return;
     }
     struct query_grant grant = host->begin_query(host);
-    struct query_outcome outcome = {.result = QUERY_ANSWERED};
-    if (grant.may_defer && grant.limit_us == 0) {
+    uint64_t began_us = clock_of(call->storages);
+    if (grant.may_defer && grant.limit_us == 0)
         call->has_failed = true;
-        outcome.result = QUERY_DEFERRED;
-    } else {
-        uint64_t began_us = clock_of(call->storages);
-        run(call);
-        outcome.elapsed_us = clock_of(call->storages) - began_us;
-    }
-    host->end_query(host, &outcome);
+    else
+        run(call, grant.may_defer);
+    bool is_deferred = grant.may_defer && call->has_failed;
+    host->end_query(host,
+                    &(struct query_outcome){.result = is_deferred ? QUERY_DEFERRED : QUERY_ANSWERED,
+                                            .elapsed_us = clock_of(call->storages) - began_us});
 }

@@ -34,6 +34,7 @@ void key_graph_enter(struct key_graph *graph, uint8_t db, struct bytes key);
 /* Call when its key leaves a database. Ends all work on it. */
 void key_graph_leave(struct key_graph *graph);
 void key_graph_leave_transfer(struct key_graph *graph); /* graphs.c */
+bool key_graph_is_restoring(const struct key_graph *graph);
 /* Call after a change. The vectors that are unlinked now get at least this build width. */
 void key_graph_schedule(struct storages *storages, struct key_graph *graph, uint32_t build_width);
 
@@ -53,5 +54,7 @@ void key_graphs_work(struct storages *storages, uint64_t units);
 bool key_graph_complete(struct storages *storages, struct key_graph *graph, uint64_t units);
 
 /* Runs a command with COMMAND_QUERIES_KEY within the time that the node gives to search queries. It
- * may be deferred instead, and then has failed without a reply. */
-void key_graphs_run_query(struct command_call *call, void (*run)(struct command_call *call));
+ * may be deferred instead, and then has failed without a reply. With `may_defer`, `run` can do that
+ * too, by setting call->has_failed. */
+void key_graphs_run_query(struct command_call *call,
+                          void (*run)(struct command_call *call, bool may_defer));

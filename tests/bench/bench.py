@@ -48,6 +48,7 @@ import sharding
 import stalls
 import standalone
 import streaming
+import vector_sets
 import vectors
 import waiting
 import witness
@@ -259,6 +260,7 @@ PARTS = {
     "modules": modules.measure_modules,
     "search": search.measure_search,
     "vectors": vectors.measure_vectors,
+    "vector-sets": vector_sets.measure_vector_sets,
     "fragmentation": fragmentation.measure_fragmentation,
     "instructions": instructions.measure_instructions,
     "growth": growth.measure_growth,
@@ -288,7 +290,7 @@ PARTS = {
 NEEDS = {"peers": ["--redis-8", "--valkey"], "etcd": ["--etcd"], "latency": ["--redis-8", "--valkey", "--etcd"],
          "workloads": ["--redis-8", "--valkey"], "vectors": ["--redis-8"], "fragmentation": ["--redis-8"],
          "cloud": ["--valkey"], "everysec": ["--redis-8"], "memory-only": ["--redis-8"],
-         "broad": ["--redis-8", "--valkey"]}
+         "broad": ["--redis-8", "--valkey"], "vector-sets": ["--redis-8"]}
 
 
 class Report:
@@ -442,10 +444,10 @@ def parse_options(arguments):
                         help="latency, migration: reads per second, and as many writes")
     parser.add_argument("--cases", metavar="REGEX", type=re.compile, default="",
                         help="broad, modules, search, workloads, workloads-iops, fragmentation: only the cases "
-                             "whose names match, e.g. '^X'")
+                             "whose names match, e.g. '^X'; vector-sets: the quantizations, instead of Q8")
     parser.add_argument("--documents", type=positive(int), default=search.DOCUMENTS,
-                        help="search, vectors: the most documents, a multiple of 10. The cases of search: "
-                             + ", ".join(search.CASES))
+                        help="search, vectors, vector-sets: the most documents, a multiple of 10. "
+                             "The cases of search: " + ", ".join(search.CASES))
     parser.add_argument("--failovers", type=int, default=operations.FAILOVERS,
                         help="how many leaders to kill")
     parser.add_argument("--megabytes", type=positive(int), default=witness.MEGABYTES,

@@ -115,9 +115,8 @@ def run_queries(server, commands, truth):
     return sum(len(wanted & set(reply)) for wanted, reply in zip(truth, replies)) / RESULTS / len(truth), cpu_us
 
 
-def compare_queries(options, pair, queries, truth, width):
+def compare_commands(options, pair, commands, truth):
     """Returns the recall and the median CPU time of each server."""
-    commands = [[server.query(vector, width) for vector in queries] for server in pair]
     runs = [[run_queries(server, own, truth) for server, own in zip(pair, commands)] for _ in range(options.pairs)]
     return [(own[0][0], Summary([cpu_us for _, cpu_us in own]).median) for own in zip(*runs)]
 
@@ -140,7 +139,8 @@ def measure_size(options, pair, count, dimension, curves):
     yield ratio_row(f"{size}: memory per vector", memory, "{:,.0f} bytes")
     truth = true_neighbors(vectors, queries)
     for width in WIDTHS:
-        results = compare_queries(options, pair, queries, truth, width)
+        commands = [[server.query(vector, width) for vector in queries] for server in pair]
+        results = compare_commands(options, pair, commands, truth)
         for name, (recall, cpu_us) in zip(("Redis 8.8, VSIM", "Hamok, FT.SEARCH"), results):
             curves.setdefault(f"{count:,} vectors of {dimension} floats", {}).setdefault(name, []).append(
                 Point(recall, 1e6 / cpu_us, f"{width}"))

@@ -206,6 +206,8 @@ bool search_resume_queries(struct replica *replica, uint64_t slice_us) {
     search->has_no_share = is_skipped;
     search->share_began_us = search->spent_us;
     bool has_resumed = resume_waiters(search);
+    /* Their sessions would stay among the readers, for which the node wakes up every 2 ms. */
+    if (has_resumed && search->waiter_count == 0) replica_pump_readers(replica);
 
     uint64_t work_us = search->spent_us + slice_us;
     if (work_us >= SLOW_US) search->rest_us = work_us / REST_DIVISOR;

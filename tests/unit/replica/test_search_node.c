@@ -380,6 +380,17 @@ Test(search_node, many_queries_wait_at_once) {
     end();
 }
 
+Test(search_node, a_node_goes_idle_after_a_wait) {
+    begin_with_backlog(50);
+    box_client_send(&box, clients[leader], COUNT);
+    run_ms(100);
+    cr_assert_eq(box.replicas[leader]->readers.count, 1);
+    is_indexing_paused = false;
+    await(clients[leader], "*1\r\n:50\r\n");
+    cr_expect_eq(box.replicas[leader]->readers.count, 0);
+    end();
+}
+
 Test(search_node, a_query_waits_with_an_error_queued_behind_it) {
     begin_with_backlog(50);
     box_client_send(&box, clients[follower], COUNT "GET\r\n");

@@ -145,7 +145,6 @@ uint64_t vector_export_most_memory(const struct storages *storages) {
 /* False after an error reply. */
 static bool complete_links(struct command_call *call, struct vector_set *set) {
     if (key_graph_complete(call->storages, &set->graph, DUMP_LINKING_UNITS)) return true;
-    work_add(call->storages, DUMP_LINKING_UNITS);
     reply_error_format(call->reply,
                        "TRYAGAIN the dump of a vector set includes its links, and this node is "
                        "still working on them: %llu vectors are left",

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/search/index/graphs.h"
 #include "storages/search/index/guard.h"
 
@@ -134,8 +135,10 @@ void key_graphs_work(struct storages *storages, uint64_t units) {
 bool key_graph_complete(struct storages *storages, struct key_graph *graph, uint64_t units) {
     if (!key_graphs_may_link(storages)) return false;
     host_note_linking(storages->search_host, true);
-    for (uint64_t done = 0, spent = 1; done < units && spent > 0; done += spent)
+    for (uint64_t done = 0, spent = 1; done < units && spent > 0; done += spent) {
         spent = link_some(storages, graph, units - done);
+        work_add(storages, spent);
+    }
     host_note_linking(storages->search_host, false);
     return !vector_graph_has_work(graph->graph) && vector_graph_report(graph->graph).unlinked == 0;
 }

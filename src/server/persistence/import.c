@@ -129,7 +129,8 @@ static bool fail(struct import *import, const char *what) {
 
 static const char *const remedies[] = {
     [RDB_REMEDY_DROP_MODULES] = "to import everything else, pass a dump through hamok-server "
-                                "--convert-dump with --keep-modules all and --drop-modules",
+                                "--convert-dump --for redis-8 with --keep-modules all and "
+                                "--drop-modules",
     [RDB_REMEDY_RELAX_VERSION] = "to try it anyway, set rdb-version-check relaxed",
     [RDB_REMEDY_SAVE_AGAIN] = RDB_SAVE_AGAIN_TEXT,
     [RDB_REMEDY_DELETE_KEY] = RDB_DELETE_KEY_TEXT,

@@ -14,7 +14,7 @@ struct vector_shape format_shape(struct vector_format format) {
 }
 
 float format_projection_at(struct vector_format format, uint32_t row, uint32_t column) {
-    return (__builtin_parity(row & column) ? -1.0F : 1.0F) / sqrtf((float)format.input_dimension);
+    return (__builtin_parity(row & column) ? -1.0F : 1.0F) / (float)sqrt(format.input_dimension);
 }
 
 /* The fast Walsh-Hadamard transform needs no matrix. */

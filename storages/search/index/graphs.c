@@ -252,6 +252,10 @@ void indexer_leave_transfer(const struct indexer *indexer) {
     transfer->indexer = NULL;
 }
 
+bool key_graph_is_restoring(const struct key_graph *graph) {
+    return graph->transfer != NULL && !graph->transfer->is_saving;
+}
+
 void key_graph_leave_transfer(struct key_graph *graph) {
     if (graph->transfer == NULL) return;
     graph_saver_destroy(graph->transfer->saver);

@@ -4,7 +4,6 @@
 #include "base/hash.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/work.h"
-#include "storages/search/index/graphs.h"
 #include "storages/search/index/guard.h"
 
 enum { UNITS_PER_TURN = 40, MOVED_BYTES_PER_UNIT = 8, SMALL_GRAPHS_COUNTED = 1000 };
@@ -38,10 +37,6 @@ static void give_up_file(struct key_graph *graph) {
 void key_graph_leave(struct key_graph *graph) {
     give_up_file(graph);
     ring_leave(&graph->busy);
-}
-
-bool key_graph_is_restoring(const struct key_graph *graph) {
-    return graph->transfer != NULL && !graph->transfer->is_saving;
 }
 
 void key_graph_schedule(struct storages *storages, struct key_graph *graph, uint32_t build_width) {

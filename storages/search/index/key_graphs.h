@@ -33,7 +33,8 @@ void key_graph_add(struct key_graph *graph, struct bytes vector, uint32_t *owner
 void key_graph_enter(struct key_graph *graph, uint8_t db, struct bytes key);
 /* Call when its key leaves a database. Ends all work on it. */
 void key_graph_leave(struct key_graph *graph);
-void key_graph_leave_transfer(struct key_graph *graph); /* graphs.c */
+/* These two are in graphs.c. */
+void key_graph_leave_transfer(struct key_graph *graph);
 bool key_graph_is_restoring(const struct key_graph *graph);
 /* Call after a change. The vectors that are unlinked now get at least this build width. */
 void key_graph_schedule(struct storages *storages, struct key_graph *graph, uint32_t build_width);

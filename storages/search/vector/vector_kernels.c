@@ -150,21 +150,25 @@ static inline WITH_AVX2 void convert_with_f16c(float *out, const char *halves) {
         _mm256_storeu_ps(out + i, _mm256_cvtph_ps(_mm_loadu_si128((const void *)(halves + 2 * i))));
 }
 
-static inline WITH_AVX2 __m256i multiply_bytes(const char *a, const char *b) {
-    return _mm256_madd_epi16(_mm256_cvtepi8_epi16(_mm_loadu_si128((const void *)a)),
-                             _mm256_cvtepi8_epi16(_mm_loadu_si128((const void *)b)));
+/* Adds the products of 16 bytes to 8 sums. The compiler does not find this instruction either. */
+static inline WITH_AVX2 void add_byte_products(int32_t *sums, const char *a, const char *b) {
+    int32_t pairs[8];
+    _mm256_storeu_si256((void *)pairs,
+                        _mm256_madd_epi16(_mm256_cvtepi8_epi16(_mm_loadu_si128((const void *)a)),
+                                          _mm256_cvtepi8_epi16(_mm_loadu_si128((const void *)b))));
+    for (size_t i = 0; i < COUNT_OF(pairs); i++)
+        sums[i] += pairs[i];
 }
 
-/* The compiler does not find the instruction that multiplies and adds pairs. */
 static inline WITH_AVX2 double byte_product_with_avx2(const char *a, const char *b, size_t count) {
-    __m256i sums = _mm256_setzero_si256();
-    for (; count >= SUMS; count -= SUMS, a += SUMS, b += SUMS)
-        sums = _mm256_add_epi32(sums, _mm256_add_epi32(multiply_bytes(a, b),
-                                                       multiply_bytes(a + SUMS / 2, b + SUMS / 2)));
-    __m128i half = _mm_add_epi32(_mm256_castsi256_si128(sums), _mm256_extracti128_si256(sums, 1));
-    half = _mm_add_epi32(half, _mm_srli_si128(half, 8));
-    half = _mm_add_epi32(half, _mm_srli_si128(half, 4));
-    return _mm_cvtsi128_si32(half) + sum_integers(a, b, count, VECTOR_INT8, true);
+    int32_t sums[8] = {0}, sum = 0;
+    for (; count >= SUMS; count -= SUMS, a += SUMS, b += SUMS) {
+        add_byte_products(sums, a, b);
+        add_byte_products(sums, a + SUMS / 2, b + SUMS / 2);
+    }
+    for (size_t i = 0; i < COUNT_OF(sums); i++)
+        sum += sums[i];
+    return sum + sum_integers(a, b, count, VECTOR_INT8, true);
 }
 
 FOR_EACH_TYPE(DEFINE_KERNELS, avx2, WITH_AVX2, convert_with_f16c, byte_product_with_avx2)

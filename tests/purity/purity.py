@@ -52,7 +52,7 @@ PURE_FUNCTIONS = set(
     strncmp strnlen strrchr strspn strstr
     snprintf vsnprintf strtod strtol strtold strtoll strtoul strtoull bsearch
     ceil ceill copysign fabs floor floorl fma fmod fmodl frexp frexpl ldexp ldexpl llrint llround
-    lrint lround modf modfl nearbyint rint rintl round roundl sqrt sqrtf sqrtl trunc truncl
+    lrint lround modf modfl nearbyint rint rintl round roundl sqrt sqrtl trunc truncl
     __errno_location __popcountdi2 __stack_chk_fail _GLOBAL_OFFSET_TABLE_
     XXH3_64bits XXH3_64bits_withSeed XXH3_128bits XXH3_128bits_withSeed XXH64
     XXH3_createState XXH3_freeState XXH3_64bits_reset XXH3_64bits_reset_withSeed

@@ -45,7 +45,7 @@ static const char setup_commands[] =
     "notify-keyspace-events {n}{d} enabled-modules 31 search-timeout 20 "
     "search-max-search-results 1000000 search-min-prefix 2 search-query-memory 8000000;"
     "raft user default allchannels reset on nopass ~* &* +@all;"
-    "raft user u0 allchannels reset on nopass ~* &* +@all -debug;"
+    "raft user u0 allchannels reset on nopass ~* &* +@all -shutdown;"
     "raft user u1 resetchannels reset on nopass ~k? %R~k1* &c0 +@all -@{category}";
 
 /* Small blocks make even short lists and streams span many of them. */

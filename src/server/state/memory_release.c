@@ -335,6 +335,7 @@ static void look(struct server *server, enum moment moment) {
     process_memory_measure_indexes(server);
     if (moment == BETWEEN_ITERATIONS) {
         server->last_look.maxmemory = storages_settings(storages)->maxmemory;
+        server->last_look.level = storages_level(storages);
         server->last_look.intake = meter->intake;
         server->is_releasing = storages_free_some(storages, 0);
     }
@@ -383,6 +384,8 @@ bool free_memory_look_is_due(struct server *server, uint64_t now_us) {
     struct last_look *last = &server->last_look;
     const struct meter *meter = storages_meter(storages_of(server));
     if (storages_settings(storages_of(server))->maxmemory != last->maxmemory) return true;
+    /* A new cluster must have its memory limit in the log before the first command. */
+    if (storages_level(storages_of(server)) != last->level) return true;
     bool has_deleted = storages_free_some(storages_of(server), 0);
     if ((server->is_releasing && !has_deleted) || replica_awaits_free_memory(server->replica))
         return true;

@@ -151,6 +151,7 @@ struct index_memory {
 /* The state at the last server_look_at_memory(), to tell when the next one is due. */
 struct last_look {
     int64_t maxmemory;      /* the replicated setting */
+    uint32_t level;         /* the feature level */
     uint64_t charged_bytes; /* what this process takes of its limit */
     int64_t growth;         /* the meter's (allowance.h), like the intake */
     uint64_t intake, anonymous_bytes;

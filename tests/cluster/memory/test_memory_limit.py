@@ -804,3 +804,14 @@ def test_stalled_followers():
             most = max(most, int(client.info("used_memory")))
         stalled.process.send_signal(signal.SIGCONT)
         check(most - before < 25 * MB, f"the leader has grown by {(most - before) // MB} MB")
+
+
+@pytest.mark.parametrize("count", [1, 3])
+def test_the_first_command_is_limited(count):
+    cluster = nodes.Cluster(build.SERVER, count, nodes.CALM)
+    for node in cluster.nodes:
+        node.command = ["prlimit", f"--data={256 * MB}", *node.command]
+    with cluster as members:
+        reply = members[0].do("SETRANGE", "key", 400 * MB, "x")
+        check(names_limit(reply), f"it is refused: {reply}")
+        check_survival(members)

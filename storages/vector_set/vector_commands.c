@@ -87,6 +87,14 @@ static bool refuse_dimension(struct command_call *call, uint32_t given, uint32_t
     return false;
 }
 
+static bool refuse_input_dimension(struct command_call *call, uint32_t given, uint32_t expected) {
+    reply_error_format(call->reply,
+                       "ERR Input dimension mismatch for projection - got %u but projection "
+                       "expects %u",
+                       given, expected);
+    return false;
+}
+
 /* --- writes ----------------------------------------------------------------------------------- */
 
 static bool fits_set(struct command_call *call, const struct addition *addition,
@@ -102,12 +110,8 @@ static bool fits_set(struct command_call *call, const struct addition *addition,
         return refuse_dimension(call, given, own.dimension);
     if (own.input_dimension == 0 && asked.input_dimension != 0)
         return refuse(call, "ERR cannot add projection to existing set without projection");
-    if (own.input_dimension == asked.input_dimension) return true;
-    reply_error_format(call->reply,
-                       "ERR Input dimension mismatch for projection - got %u but projection "
-                       "expects %u",
-                       given, own.input_dimension);
-    return false;
+    return own.input_dimension == asked.input_dimension ||
+           refuse_input_dimension(call, given, own.input_dimension);
 }
 
 /* A linked vector keeps its slot until a sweep, so its removal frees no memory yet. */
@@ -207,7 +211,9 @@ static uint32_t read_target(struct command_call *call, const struct vector_set *
         if (!vector_argument_find(call->args, call->count, 2, &vector)) vector.args = NULL;
         if (!vector_argument_read(call, &vector, &buffers->values)) return 0;
         if (vector.dimension != format.dimension && vector.dimension != format.input_dimension)
-            return refuse_dimension(call, vector.dimension, format.dimension);
+            return format.input_dimension == 0
+                       ? refuse_dimension(call, vector.dimension, format.dimension)
+                       : refuse_input_dimension(call, vector.dimension, format.input_dimension);
     }
     return encode(call, format, buffers, stored) ? vector.end : 0;
 }

@@ -13,8 +13,9 @@
 #include "storages/core/rdb/rdb_format.h"
 #include "storages/vector_set/similarity.h"
 
-enum { LINKING_STEP_UNITS = 40 << 20, DUMP_LINKING_UNITS = 400 << 20 }; /* 0.1 s and 1 s */
-enum { HAS_FARTHEST_LINKS = 1 << 24 };                                  /* added to the level */
+enum { LINKING_STEP_UNITS = 40 << 20 };                   /* 0.1 s */
+enum { DUMP_STEP_UNITS = 20 << 20, DUMP_STEPS_MAX = 20 }; /* 1 s in all */
+enum { HAS_FARTHEST_LINKS = 1 << 24 };                    /* added to the level */
 enum { INTEGERS_PER_ELEMENT = 3, INTEGERS_PER_LEVEL = 3 };
 
 bool vector_export_link_some(struct vector_export *export) {
@@ -142,13 +143,20 @@ uint64_t vector_export_most_memory(const struct storages *storages) {
 
 /* --- DUMP ------------------------------------------------------------------------------------- */
 
-/* False after an error reply. */
+/* False after an error reply. It gives up as soon as its pace shows that it cannot finish, because
+ * a client that retries would otherwise block the node until the set is linked. */
 static bool complete_links(struct command_call *call, struct vector_set *set) {
-    if (key_graph_complete(call->storages, &set->graph, DUMP_LINKING_UNITS)) return true;
+    uint64_t left = vector_graph_report(set->graph.graph).unlinked, pace = left;
+    for (unsigned steps = DUMP_STEPS_MAX; steps > 0 && left <= (pace + 1) * steps; steps--) {
+        if (key_graph_complete(call->storages, &set->graph, DUMP_STEP_UNITS)) return true;
+        uint64_t before = left;
+        left = vector_graph_report(set->graph.graph).unlinked;
+        pace = before > left ? before - left : 0;
+    }
     reply_error_format(call->reply,
                        "TRYAGAIN the dump of a vector set includes its links, and this node is "
                        "still working on them: %llu vectors are left",
-                       (unsigned long long)vector_graph_report(set->graph.graph).unlinked);
+                       (unsigned long long)left);
     return false;
 }
 

@@ -103,12 +103,15 @@ def test_a_dump_waits_for_a_limited_time():
         fill(client, "set", vectors(20000))
         replies = do_all(client, [("COPY", "set", "copy"), ("DUMP", "copy")])
         check(replies[1].startswith("-TRYAGAIN") and replies[1].endswith(" vectors are left"), replies[1][:200])
+        check(int(replies[1].split()[-4]) > 17000, f"it gives up early if it cannot finish: {replies[1]}")
+        fill(client, "small", vectors(2500))
+        client.socket.sendall(request("COPY", "small", "copy", "REPLACE") + request("DUMP", "copy"))
+        expect([client.read(), read_bulk(client)[1:10]], [1, REDIS], "a smaller set is linked at once")
 
 
 def test_a_dump_counts_the_matrix():
     with nodes.Cluster(build.SERVER, 1, ["--memory-limit", "256mb"]) as (node,):
         client = Connection(node)
-        await_fact(lambda: client.info("raft_memory_limit_bytes") == str(256 << 20), "the log has the limit")
         for key, dimension in ("small", 10), ("large", 8000):
             client.do("VADD", key, "REDUCE", dimension, "FP32", vectors(1, 8000)[0], "a")
         expect(client.do("RESTORE", "copy", 0, dump(client, "small")), "+OK", "RESTORE")

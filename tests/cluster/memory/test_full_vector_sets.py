@@ -32,7 +32,8 @@ def test_removals_make_room():
         check(len(names) * 32768 > 30 * MB, f"{len(names)} vectors fit")
         await_links(client, "k")
         exhaust(client, "ballast")
-        expect(client.do("VSIM", "k", "ELE", names[0], "COUNT", 1), [str(names[0])], "a full node answers")
+        _, score = client.do("VSIM", "k", "ELE", names[0], "COUNT", 1, "WITHSCORES")  # Others may be as near.
+        check(float(score) > 0.999, f"a full node answers: {score}")
         reply = client.do("VSIM", "k", "ELE", names[0], "FILTER", "1+" * 500000 + "1")
         check(is_refusal(reply), f"a long filter is refused: {reply}")
         expect(set(pipeline(client, [["VREM", "k", name] for name in names if name % 4])), {1}, "removals")

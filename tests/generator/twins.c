@@ -322,7 +322,9 @@ void twins_compare_states(struct twins *twins) {
         storages_check(twins_storages(twins, node));
         struct replica *replica = twins->boxes[0].replicas[node];
         const struct raft *raft = replica_raft(replica);
+        /* The log drops old entries when a new one is stored or applied, not when it arrives. */
         if (raft_tail_first_index(raft) < replica_applied_index(replica) &&
+            raft_last_index(raft) == replica_applied_index(replica) &&
             raft_tail_memory(raft) > TAIL_SIZE + RAFT_LOG_SLACK_BYTES)
             fail("the log of node %u holds %zu bytes", node, raft_tail_memory(raft));
     }

@@ -192,7 +192,7 @@ static void answer(struct source_model *model, struct model_connection *connecti
 }
 
 void source_model_serve(struct source_model *model, struct model_connection *connection) {
-    static const struct request_limits limits = {.bulk_max = 1000, .args_max = 10};
+    static const struct request_limits limits = {.bulk_max = 1000, .args_max = 20};
     while (connection->input.size > 0) {
         enum request_status status = request_parse(&connection->parser, &limits,
                                                    connection->input.data, connection->input.size);

@@ -192,6 +192,7 @@ def test_slow_queries_let_a_write_pass(query):
         readers = [stack.enter_context(Connection(node)) for _ in range(100)]
         for reader in readers:
             reader.do("PING")
+        expect(writer.do(*query), ["e1"], "the first run, which is logged if it caches a script")
         node.process.send_signal(signal.SIGSTOP)
         for reader in readers:
             reader.send(*query)

@@ -79,8 +79,16 @@ struct sizes {
     uint64_t logical, surplus;
 };
 
-/* One more byte can move a string to a block that is a quarter larger. In a transaction, only the
- * forecast counts that, so that no command is refused halfway. */
+/* One more byte can move a string to a block that is a quarter larger. At most three strings exceed
+ * a quarter of the memory, and they grow only if there is room for a whole copy. */
+static uint64_t counted_rounding(const struct meter *meter, const struct item *item) {
+    size_t size = item_text(item).size;
+    bool is_huge = meter->limit.node != 0 && size > meter->limit.process_bytes / 4;
+    return is_huge ? 0 : item_text_rounding(item, size);
+}
+
+/* In a transaction, only the forecast counts the rounding, so that no command is refused halfway.
+ */
 static void add_item(struct sizes *sizes, const struct command_call *call,
                      const struct item *item) {
     const struct storages *storages = call->storages;
@@ -89,7 +97,7 @@ static void add_item(struct sizes *sizes, const struct command_call *call,
         sizes->surplus += keyspace_surplus(storages, item);
     else if ((item->flags & (ITEM_RAW | ITEM_INTEGER)) == ITEM_RAW &&
              (call->in_script || !call->in_group) && storages->level >= LEVEL_OF_SPARE_ROOM)
-        sizes->logical += item_text_rounding(item, item_text(item).size);
+        sizes->logical += counted_rounding(&storages->meter, item);
 }
 
 static struct sizes size_of_one_key(const struct command_call *call) {

@@ -61,13 +61,13 @@ def restart(members):
 
 @contextlib.contextmanager
 def limited(kind, limits_mb, *options, witnesses=0):
-    """One node for each limit. Files in memory would count against a control group."""
-    prefixes = [prefix(kind, limit_mb) for limit_mb in limits_mb]  # A group has to outlive its node.
+    """One node for each limit; None is a node without one. Files in memory would count against a control group."""
+    prefixes = [prefix(kind, mb) if mb else [] for mb in limits_mb]  # A group has to outlive its node.
     cluster = nodes.Cluster(build.SERVER, len(limits_mb), [*nodes.CALM, *options], witnesses, on_disk=kind == "cgroup")
     for node, words in zip(cluster.nodes, prefixes):
         node.command = [*words, *node.command]
     with cluster as members:
-        smallest = str(min(limits_mb[:len(limits_mb) - witnesses]) * MB)
+        smallest = str(min(filter(None, limits_mb[:len(limits_mb) - witnesses])) * MB)
         await_fact(lambda: Connection(members[0]).info("raft_memory_limit_bytes") == smallest, "the log has the limit")
         yield members
         check_survival(members)

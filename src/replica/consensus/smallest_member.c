@@ -35,25 +35,35 @@ void smallest_member_send_capacity(struct replica *replica, uint32_t to) {
     buffer_append_u64(&packet->head, own->capacity);
     buffer_append_u64(&packet->head, own->local_bytes);
     buffer_append_u64(&packet->head, own->arriving_bytes);
+    if (storages_level(replica->storages) >= LEVEL_OF_UNTOUCHED_PAGES)
+        buffer_append_u64(&packet->head, own->untouched_bytes);
     replica_send(replica, packet, 0);
 }
 
 enum error smallest_member_receive_capacity(struct replica *replica, uint32_t from,
                                             struct bytes body) {
-    if (body.size != CAPACITY_BODY_SIZE) return ERROR_MALFORMED;
+    if (body.size != CAPACITY_BODY_SIZE && body.size != CAPACITY_BODY_SIZE + sizeof(uint64_t))
+        return ERROR_MALFORMED;
     struct member_memory member = {load_u64(body.data), load_u64(body.data + 8),
                                    load_u64(body.data + 16), load_u64(body.data + 24)};
-    if (member.process_bytes == 0 || member.capacity > (uint64_t)ALLOWANCE_BYTES_MAX)
+    if (body.size > CAPACITY_BODY_SIZE)
+        member.untouched_bytes = load_u64(body.data + CAPACITY_BODY_SIZE);
+    if (member.process_bytes == 0 || member.capacity > (uint64_t)ALLOWANCE_BYTES_MAX ||
+        member.untouched_bytes > (uint64_t)ALLOWANCE_BYTES_MAX)
         return ERROR_MALFORMED;
     replica->memory->members[from] = member;
     smallest_member_update_log(replica);
     return ERROR_NONE;
 }
 
-/* Sent at once after a large change. The regular clock report repeats it. */
+/* Sent at once after a large change, and in the format of a new feature level. The regular clock
+ * report repeats it. */
 static void announce_capacity(struct replica *replica, uint64_t capacity) {
     struct cluster_memory *memory = replica->memory;
-    if (!differs(room_within(replica, memory->announced), room_within(replica, capacity))) return;
+    if (memory->announced_level == storages_level(replica->storages) &&
+        !differs(room_within(replica, memory->announced), room_within(replica, capacity)))
+        return;
+    memory->announced_level = storages_level(replica->storages);
     memory->announced = capacity;
     const struct members *members = raft_members(replica->raft);
     for (uint32_t i = 0; i < members->count; i++)
@@ -71,7 +81,7 @@ static struct member_memory note_process(struct replica *replica,
     CHECK(process->data_bytes <= (uint64_t)ALLOWANCE_BYTES_MAX);
     struct cluster_memory *memory = replica->memory;
     struct member_memory own = {process->process_bytes, process->capacity, process->local_bytes,
-                                process->arriving_bytes};
+                                process->arriving_bytes, process->untouched_bytes};
     memory->members[replica->config.raft.id] = own;
     memory->data_bytes = process->data_bytes;
     memory->growth = storages_meter(replica->storages)->growth;
@@ -99,7 +109,8 @@ static struct member_memory memory_of(const struct replica *replica, uint32_t no
     if (node != replica->config.raft.id && !replica->link_up[node])
         reported.local_bytes = reported.arriving_bytes = 0;
     if (reported.process_bytes != 0 || node != logged->node) return reported;
-    return (struct member_memory){logged->process_bytes, logged->capacity};
+    return (struct member_memory){logged->process_bytes, logged->capacity,
+                                  .untouched_bytes = logged->untouched_bytes};
 }
 
 /* Zeroed until this node has measured its memory. */
@@ -153,6 +164,12 @@ static struct memory_limit limit_for_log(const struct replica *replica) {
     struct memory_limit limit = limit_within_free_memory(replica);
     if (limit.growth > replica->memory->growth)
         limit.growth -= (limit.growth - replica->memory->growth) / 3;
+    if (storages_level(replica->storages) < LEVEL_OF_UNTOUCHED_PAGES) return limit;
+    const struct members *members = raft_members(replica->raft);
+    for (uint32_t i = 0; i < members->count; i++) {
+        uint64_t untouched_bytes = memory_of(replica, members->at[i].id).untouched_bytes;
+        if (untouched_bytes > limit.untouched_bytes) limit.untouched_bytes = untouched_bytes;
+    }
     return limit;
 }
 
@@ -164,6 +181,7 @@ static bool is_outdated(const struct replica *replica, const struct memory_limit
         members_find(raft_members(replica->raft), meter->limit.node) != NULL &&
         memory_of(replica, meter->limit.node).process_bytes == meter->limit.process_bytes;
     return !is_named_rightly || meter->has_flushed ||
+           differs((int64_t)meter->limit.untouched_bytes, (int64_t)present->untouched_bytes) ||
            differs(meter->limit.growth - meter->growth, present->growth - meter->growth);
 }
 

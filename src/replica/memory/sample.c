@@ -34,7 +34,8 @@ struct replica_process memory_describe_process(struct replica *replica,
     struct replica_process process = {.process_bytes = sample->plan.process_bytes,
                                       .capacity = memory_plan_capacity(&sample->plan),
                                       .data_bytes = sample->data,
-                                      .arriving_bytes = sample->arriving};
+                                      .arriving_bytes = sample->arriving,
+                                      .untouched_bytes = sample->untouched};
     uint64_t clients_share = memory_usable(process.process_bytes) - process.capacity;
     uint64_t clients = difference(sample->clients, sample->arriving);
     if (clients > clients_share) clients = clients_share;

@@ -15,8 +15,9 @@ struct memory_sample {
     uint64_t counted;   /* of that, what counts for maxmemory */
     uint64_t transient; /* the log, the backlog, snapshots and full syncs */
     uint64_t clients, threads;
-    uint64_t arriving; /* in both `transient` and `clients`: large arguments being read */
-    int64_t free;      /* below the limit that the kernel enforces */
+    uint64_t arriving;  /* in both `transient` and `clients`: large arguments being read */
+    int64_t free;       /* below the limit that the kernel enforces */
+    uint64_t untouched; /* struct replica_process */
     uint64_t host_shortfall, delivery_reserve; /* struct free_memory_measurement */
     uint64_t snapshot_max;                     /* what a snapshot may copy */
     /* The search indexes: all of them, the part that belongs to deleted keys, for how long that

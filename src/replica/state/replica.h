@@ -722,11 +722,12 @@ void replica_report_memory(struct replica *replica, const struct replica_memory 
 
 /* The memory of this node's process as the driver has just measured it (smallest_member.h). */
 struct replica_process {
-    uint64_t process_bytes;  /* the limit of the machine, the control group or the process */
-    uint64_t capacity;       /* what the data and one entry may take of it (memory_plan.h) */
-    uint64_t data_bytes;     /* in use for what every member holds */
-    uint64_t local_bytes;    /* of the capacity, in use for what only this node holds */
-    uint64_t arriving_bytes; /* likewise, for large arguments that every member will get */
+    uint64_t process_bytes;   /* the limit of the machine, the control group or the process */
+    uint64_t capacity;        /* what the data and one entry may take of it (memory_plan.h) */
+    uint64_t data_bytes;      /* in use for what every member holds */
+    uint64_t local_bytes;     /* of the capacity, in use for what only this node holds */
+    uint64_t arriving_bytes;  /* likewise, for large arguments that every member will get */
+    uint64_t untouched_bytes; /* mapped and never used, if that counts against the limit */
 };
 /* Report regularly. Without any report, the log gets no memory limit from this node. */
 void replica_report_process(struct replica *replica, const struct replica_process *process,

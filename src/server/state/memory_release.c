@@ -190,7 +190,11 @@ static bool return_free_pages(struct server *server, uint64_t bytes) {
         kept = smaller(kept, max / MAXMEMORY_SHARE);
     kept = smaller(kept,
                    larger(difference(spare_of(server), bytes) / FREE_SHARE, BUFFER_MINIMUM_BYTES));
-    if (pages <= (server->host_is_short ? BUFFER_MINIMUM_BYTES : kept)) return false;
+    /* An absent member is judged by this node's pages. */
+    if (server->host_is_short ||
+        (replica_fullest_member(server->replica)->is_estimate && is_under_pressure(server)))
+        kept = BUFFER_MINIMUM_BYTES;
+    if (pages <= kept) return false;
     memory_give_back();
     return true;
 }

@@ -234,10 +234,14 @@ static void measure_free_memory(struct server *server, uint64_t allocator_bytes)
     /* Only a control group reports a file in memory. */
     uint64_t others = system->others > server->copy_bytes ? system->others : server->copy_bytes;
     int64_t free_bytes = (int64_t)(system->limit - others - used);
+    server->untouched_memory = 0;
     if (server->data_limit < INT64_MAX) {
         uint64_t mapped = difference(pages.data, memory_retained()) + memory_reserved();
-        if ((int64_t)(server->data_limit - mapped) < free_bytes)
+        if ((int64_t)(server->data_limit - mapped) < free_bytes) {
             free_bytes = (int64_t)(server->data_limit - mapped);
+            server->untouched_memory =
+                difference(mapped, allocator_bytes + memory_reserved() + memory_free_pages());
+        }
     }
     server->free_memory = free_bytes;
     server->last_look.anonymous_bytes = pages.anonymous;
@@ -355,6 +359,7 @@ struct memory_sample process_memory_sample(const struct server *server) {
                                   .threads = server->threads_memory,
                                   .arriving = server->arriving_memory,
                                   .free = server->free_memory,
+                                  .untouched = server->untouched_memory,
                                   .host_shortfall = server->host_shortfall,
                                   .delivery_reserve = server->delivery_reserve,
                                   .snapshot_max = server_transient_limits(server).snapshot_bytes,

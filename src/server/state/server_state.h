@@ -291,6 +291,7 @@ struct server {
     struct system_memory system_memory;       /* its latest figures */
     bool has_chosen_limit, uses_legacy_limit; /* process_memory_review_limit() */
     uint64_t data_limit;                      /* RLIMIT_DATA */
+    uint64_t untouched_memory;                /* what only that limit counts, if it binds */
     uint64_t memory_looked_us;
     struct last_look last_look;
     struct memory_control memory_control;

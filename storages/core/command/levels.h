@@ -115,5 +115,6 @@ enum storages_level {
     LEVEL_OF_PACKED_SETS = 24,     /* the growth allows for the surplus of small sets */
     LEVEL_OF_SPARE_ROOM = 24,      /* edited strings count in size classes; holes follow the room */
     LEVEL_OF_VECTOR_SETS = 24,     /* the module vectorset */
+    LEVEL_OF_UNTOUCHED_PAGES = 24, /* the memory limit names what only RLIMIT_DATA counts */
     LEVEL_NEWEST = LEVEL_OF_SCRIPT_USES,
 };

@@ -142,11 +142,13 @@ def test_unequal_nodes(kind, size):
         check(members[1].do("LLEN", "queue") >= length, "it has every acknowledged job")
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("is_killed", [True, False], ids=["killed", "frozen"])
-def test_absent_member(is_killed):
+@pytest.mark.parametrize("is_killed, others_mb", [
+    pytest.param(True, 2 * SMALL, id="killed", marks=pytest.mark.long),
+    pytest.param(False, 2 * SMALL, id="frozen", marks=pytest.mark.long),
+    pytest.param(True, None, id="only_it_has_a_limit")])
+def test_absent_member(is_killed, others_mb):
     """It will apply the log later, so it still counts. But writes do not wait for its reports."""
-    with limited("rlimit", [2 * SMALL, 2 * SMALL, SMALL]) as members:
+    with limited("rlimit", [others_mb, others_mb, SMALL]) as members:
         *large, small = members
         client = Connection(large[0])
         client.do("RAFT", "TRANSFER", client.info("raft_node_id"))

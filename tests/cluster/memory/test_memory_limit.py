@@ -158,8 +158,8 @@ def feeds_of_long_names(client):
     return run
 
 
-def create_sets(client):
-    keys = [f"set:{n}" for n in range(20000)]
+def create_sets(client, count=20000):
+    keys = [f"set:{n}" for n in range(count)]
     client.do("SADD", keys[0], *range(512))
     expect(set(pipeline(client, [["COPY", keys[0], key] for key in keys[1:]])), {1}, "sets of integers")
     return keys
@@ -268,6 +268,22 @@ def test_cases(limits_mb, maxmemory, case, is_full):
         peak = max(peak_mb(node) for node, limit in zip(members, limits_mb) if limit is not None)
         print(f"{case.__name__}: {limits_mb}, peak {peak} MB", flush=True)
         check(peak < min(limit for limit in limits_mb if limit is not None), "a control group would not kill it")
+
+
+def test_conversions_while_the_limited_member_is_down():
+    """The others estimate its memory by their own, but RLIMIT_DATA also counts pages that are never touched."""
+    with limited([None, None, 128], "20mb") as members:
+        client = Connection(members[0])
+        client.do("RAFT", "TRANSFER", client.info("raft_node_id"))
+        keys = create_sets(client, 8000)
+        members[2].kill()
+        client.do("SADD", "words", *keys)
+        replies = pipeline(client, [["SMOVE", "words", key, key] for key in keys])
+        check(replies[0] == 1 and is_refusal(replies[-1]), "the sets are converted until the memory is exhausted")
+        members[2].start()
+        left = b":%d\r\n" % (len(keys) - replies.count(1))
+        await_fact(lambda: members[2].process.poll() is not None or members[2].ask("SCARD words") == left,
+                   "the member catches up")
 
 
 # --- all at once ----------------------------------------------------------------------------------

@@ -286,6 +286,31 @@ Test(memory_gate, judges_a_silent_member_as_a_leader_that_evicts) {
     end(client);
 }
 
+/* Under RLIMIT_DATA a member needs more than the others for the same data. A node that has such a
+ * limit itself must not count the difference twice. */
+Test(memory_gate, adds_the_untouched_pages_of_a_silent_member) {
+    enum { UNTOUCHED = 20 * MB };
+    struct box_client *client = begin(OPEN);
+    for (uint32_t node = 1; node <= 3; node++) {
+        uint64_t limit = (uint64_t)(node == small ? SMALL_MB : LARGE_MB) * MB;
+        struct replica_process process = {limit, limit / 2,
+                                          .untouched_bytes = node == other ? 0 : UNTOUCHED};
+        replica_report_process(box.replicas[node], &process, replica_box_moment(&box, node));
+    }
+    report(OPEN);
+    box.cut[small] = true;
+    box_client_send(&box, client, "DEL list\r\n");
+    for (int i = 0; i < 10; i++)
+        report(OPEN);
+    cr_expect(box_client_expect(&box, client, ":1\r\n"));
+    cr_expect(replica_fullest_member(box.replicas[leader])->is_estimate);
+    cr_expect_eq(replica_fullest_member(box.replicas[leader])->free_bytes, OPEN);
+    cr_expect_eq(replica_fullest_member(box.replicas[other])->free_bytes, OPEN - UNTOUCHED);
+    box.cut[small] = false;
+    replica_box_run(&box, 2000 * MS);
+    end(client);
+}
+
 Test(memory_gate, subtracts_what_a_member_has_yet_to_apply) {
     struct box_client *client = begin(OPEN);
     report_one(small, (struct free_memory_measurement){SMALL_MB * MB, 60 * MB});

@@ -1,36 +1,29 @@
-"""Runs the manual's examples for connecting clients, and for moving from Redis and back."""
+"""Runs the manual's examples for moving from Redis that need no package. The others are in
+package/test_move_from_redis.py."""
 import contextlib
-import dataclasses
 
 import pytest
 
 from harness import nodes
 from harness.checks import check
 from harness.connection import Connection
-from harness.example_shell import local_cluster, with_ports
-from harness.examples import Section, Step
+from harness.example_shell import local_cluster
+from harness.examples import Section, Step, check_step
 from harness.nodes import RedisServer
 from harness.sentinels import ask
 from harness.waits import await_fact
 
 
-@pytest.mark.heavy
-@pytest.mark.full
-def test_sentinel_clients(shell):
-    page = "docs/start/sentinel-clients.md"
-    section = Section(page, "Try a failover")
-    (start,), steps = section.sessions()
-    (program,) = section.blocks("python")
-    (shell.directory / "bin/python3").symlink_to("/usr/bin/python3")
-    with local_cluster(shell, start) as ports:
-        (shell.directory / "count.py").write_text(with_ports(program, ports))
-        for step in steps + Section(page, "Require a password").steps():
-            shell.run(dataclasses.replace(step, output=with_ports(step.output, ports)), ports)
+def copy_keys(shell, source, target, output, client="Redis"):
+    (program,) = Section("docs/start/migrate-from-redis.md", "Managed services without PSYNC").blocks("python")
+    (shell.directory / "copy_keys.py").write_text(program.replace("target = redis.Redis", f"target = redis.{client}"))
+    command = "FROM=redis://%s:%d TO=redis://%s:%d /usr/bin/python3 copy_keys.py" % (*source, *target)
+    check_step(Step(None, command, output), shell.execute)
 
 
 @contextlib.contextmanager
 def redis_cluster(keys):
-    """Two masters with so many keys in all. Yields the port of one."""
+    """Two masters with so many keys in all. Yields their addresses."""
     with RedisServer("cluster-enabled yes") as first, RedisServer("cluster-enabled yes") as second:
         ask(first, "CLUSTER ADDSLOTSRANGE 0 8191")
         ask(second, "CLUSTER ADDSLOTSRANGE 8192 16383")
@@ -41,77 +34,39 @@ def redis_cluster(keys):
                 connection.do("EVAL", "for i = 1, ARGV[1] do redis.call('SADD', KEYS[1] .. i, i) end", 1,
                               f"{{{tag}}}", keys // 2)
         ask(second, "EXPIRE {a}1 1000")
-        yield first.address[1]
+        yield first.address, second.address
 
 
 @pytest.mark.heavy
 @pytest.mark.full
-def test_cluster_mode(shell):
-    page = "docs/start/cluster-mode.md"
-    trial = Section(page, "Try it")
-    move = Section("docs/start/migrate-from-redis-cluster.md", "Managed services without PSYNC")
-    (start,), steps = trial.sessions()
-    (shell.directory / "bin/python3").symlink_to("/usr/bin/python3")
-    with redis_cluster(2000) as redis_port, local_cluster(shell, start) as ports:
-        ports.update({6379: redis_port, 1000: 1000})
-        for name, section in (("count.py", trial), ("copy_keys.py", move)):
-            (program,) = section.blocks("python")
-            (shell.directory / name).write_text(with_ports(program, ports))
-        for step in [*steps, Step(None, "redis-cli -p 7001 FLUSHALL", "OK"), *move.steps()]:
+def test_managed_cluster(shell):
+    start = Step(None, "scripts/run -- --cluster-enabled yes", "")
+    with redis_cluster(2000) as masters, local_cluster(shell, start) as ports:
+        node = ("127.0.0.1", ports[7001])
+        for master in masters:
+            copy_keys(shell, master, node, "1000 keys copied", "RedisCluster")
+        shell.run(Step(None, "redis-cli -p 7001 DBSIZE", "(integer) 2000"), ports)
+        check(0 < ask(node, "TTL {a}1") <= 1000, "the copy keeps a TTL")
+
+
+@pytest.mark.heavy
+def test_cut_over_with_failover(shell):
+    steps = Section("docs/reference/replication.md", "Cut over with FAILOVER").steps()
+    with RedisServer("repl-diskless-sync-delay 0") as redis, nodes.Cluster(shell.server, 3) as cluster:
+        ask(redis, "SET visits 1")
+        ports = {6379: redis.address[1], 5000: 5000, **{7001 + i: node.address[1] for i, node in enumerate(cluster)}}
+        for step in [*steps, Step(None, "redis-cli -p 7003 INCR visits", "(integer) 2")]:
             shell.run(step, ports)
-        check(0 < ask(("127.0.0.1", ports[7001]), "TTL {a}1") <= 1000, "the copy keeps a TTL")
-
-
-@pytest.mark.heavy
-def test_go_back_to_redis(shell):
-    page = "docs/start/go-back-to-redis.md"
-    steps = Section(page, "Attach the new server as a replica").steps() + Section(page, "Switch roles").steps()
-    with local_cluster(shell, Step(None, "scripts/run", "")) as ports:
-        ports[6380] = nodes.free_port([])
-        try:
-            for step in steps:
-                shell.run(dataclasses.replace(step, output=with_ports(step.output, ports)), ports)
-        finally:
-            shell.execute(f"redis-cli -p {ports[6380]} SHUTDOWN NOSAVE")
-
-
-@pytest.mark.heavy
-def test_migrate_without_downtime(shell):
-    page = "docs/start/migrate-without-downtime.md"
-    for cut_over in ("Cut over", "Cut over without FAILOVER"):
-        steps = [step for heading in ("Prepare", "Start replicating", cut_over)
-                 for step in Section(page, heading).steps()]
-        with RedisServer("repl-diskless-sync-delay 0") as redis, nodes.Cluster(shell.server, 3) as cluster:
-            ports = {6379: redis.address[1], 5000: 5000,
-                     **{7001 + i: node.address[1] for i, node in enumerate(cluster)}}
-            for step in steps:
-                shell.run(step, ports)
 
 
 @pytest.mark.heavy
 def test_managed_service(shell):
-    section = Section("docs/start/migrate-without-downtime.md", "Managed services without PSYNC")
-    (program,) = section.blocks("python")
     with RedisServer('rename-command PSYNC ""', 'rename-command SYNC ""') as redis, \
             nodes.Cluster(shell.server, 1) as (node,):
         ask(redis, "SET lasting 1")
         ask(redis, "SET expiring 1 EX 1000")
         ask(node, "REPLICAOF %s %d" % redis.address)
-        await_fact(lambda: "the source refused PSYNC" in ask(node, "INFO replication"), "the documented error")
+        await_fact(lambda: "the source refused PSYNC" in ask(node, "INFO replication"), "the reason")
         nodes.await_ok(node, "REPLICAOF NO ONE FORCE")
-        ports = {6379: redis.address[1], 7001: node.address[1], 1000: 1000}
-        (shell.directory / "copy_database.py").write_text(with_ports(program, ports))
-        shell.run(Step(None, "/usr/bin/python3 copy_database.py", "2 keys in Hamok"), {})
+        copy_keys(shell, redis.address, node.address, "2 keys copied")
         check(0 < ask(node, "TTL expiring") <= 1000, "the copy keeps a TTL")
-
-
-@pytest.mark.heavy
-def test_client_library(shell):
-    section = Section("docs/start/client-libraries.md", "Connect with a client library")
-    (program,) = section.blocks("python")
-    with nodes.Cluster(shell.server, 1) as (node,):
-        nodes.await_ok(node, "CONFIG SET requirepass PASSWORD")
-        host, port = node.address
-        program = program.replace("hamok.example", host).replace("6379", str(port))
-        (shell.directory / "client.py").write_text(program + 'print(client.get("greeting"))\n')
-        shell.run(Step(None, "/usr/bin/python3 client.py", "b'hello'"), {})

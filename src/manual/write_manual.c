@@ -456,7 +456,7 @@ static void write_conf_page(void) {
 
 /* --- The tables for tests/purity/directives.py ----------------------------------------------- */
 
-/* The part of docs/operate/configuration.md that applies to a directive. */
+/* The part of docs/reference/configuration.md that applies to a directive. */
 static const char *list_of(enum config_id id) {
     uint32_t flags = config_rows[id].flags;
     if (!works(id)) return is_refused(id) ? "REJECTED" : "WITHOUT EFFECT";

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The generated parts of docs/operate/configuration.md and docs/reference/directive-list.md match the server's
+"""The generated parts of docs/reference/configuration.md and docs/reference/directive-list.md match the server's
 table of directives and their descriptions in src/manual.
 
 usage: directives.py WRITE_MANUAL --write
@@ -17,7 +17,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 # Their flags or notes do not tell the whole story, so configuration.md describes them in prose.
 DESCRIBED_IN_PROSE = {"databases", "dbfilename", "maxmemory", "requirepass"}
 SCOPES = {"CLUSTER": "Cluster setting.", "NODE": "Node setting.", "START-UP": "Start-up setting."}
-SPECIAL_SCOPE = "See [special cases](../operate/configuration.md#special-cases)."
+SPECIAL_SCOPE = "See [special cases](configuration.md#special-cases)."
 
 
 def read_table(write_manual, table):
@@ -73,8 +73,10 @@ def with_blocks(page, blocks):
 def outdated_pages(write_manual):
     """Yields the path and the correct text of each."""
     lists = read_lists(write_manual)
+    # The server log and the man page give the reasons.
+    lists["WITHOUT EFFECT"] = {"": [name for names in lists["WITHOUT EFFECT"].values() for name in names]}
     blocks_by_page = {
-        "docs/operate/configuration.md":
+        "docs/reference/configuration.md":
             {title: render_list(lists[title]) for title in ("CLUSTER", "WITHOUT EFFECT", "REJECTED")},
         "docs/reference/directive-list.md":
             {"DIRECTIVES": render_descriptions(read_table(write_manual, "descriptions"))},

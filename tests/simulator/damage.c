@@ -2,7 +2,7 @@
  * lost, writes land elsewhere or nowhere; and, to those of one that runs: a bit flips.
  *
  * Only what was durable is hit, and not what shares a sector with the last mark of the log: beyond
- * that nobody could tell a fault from a tear (see docs/operate/disks.md). A node
+ * that nobody could tell a fault from a tear (see docs/reference/storage.md). A node
  * that is hit counts as damaged until it says that all is there again. How many may be so at a time
  * is the seed's: a minority, which must come back; in a few seeds any number, of which nothing is
  * demanded but that they say nothing wrong. */

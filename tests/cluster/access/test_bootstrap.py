@@ -80,7 +80,7 @@ def test_different_files():
 
 def cluster_settings():
     """Their names, from the list that is generated from the server's table. CONFIG does not know rename-command."""
-    path = build.ROOT / "docs/operate/configuration.md"
+    path = build.ROOT / "docs/reference/configuration.md"
     with open(path, encoding="utf-8") as file:
         listed = file.read().split("<!-- CLUSTER -->")[1].split("<!-- END -->")[0]
     return ["databases", *(name for name in re.findall("`(.+?)`", listed) if name != "rename-command")]

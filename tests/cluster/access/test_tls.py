@@ -333,7 +333,7 @@ def join_files(target, *sources):
 
 @pytest.mark.long
 def test_a_new_authority(folder, others):
-    """As docs/operate/acl-and-tls.md has it, node by node, under clients of whom no call fails."""
+    """As docs/reference/access.md has it, node by node, under clients of whom no call fails."""
     old, new = folder, others
     with tempfile.TemporaryDirectory() as folder:
         trusted = os.path.join(folder, "both.crt")

@@ -8,11 +8,11 @@ from harness.examples import Section
 @pytest.mark.heavy
 def test_client_tls(shell):
     port = nodes.free_port([])
-    for step in Section("docs/operate/acl-and-tls.md", "Encrypt client connections").steps():
+    for step in Section("docs/reference/access.md", "Encrypt client connections").steps():
         shell.run(step, {6380: port})
 
 
 @pytest.mark.heavy
 def test_check_config(shell):
-    for step in Section("docs/operate/configuration.md", "Check a configuration").steps():
+    for step in Section("docs/reference/configuration.md", "Check a configuration").steps():
         shell.run(step, {})

@@ -134,7 +134,7 @@
     DIRECTIVE(CLUSTER_SHARD_WIDE_NUMSUB,                                                           \
         "Whether PUBSUB NUMSUB and SHARDNUMSUB count the subscribers of the whole shard in "       \
         "cluster mode, instead of only the node's own. It is yes in a cluster that was "           \
-        "bootstrapped by 0.13 or older.")                                                          \
+        "upgraded from a release without it.")                                                     \
     DIRECTIVE(CLUSTER_REQUIRE_FULL_COVERAGE,                                                       \
         "Whether CLUSTER INFO reports cluster_state:fail while another shard's slots are "         \
         "unavailable. A shard serves its own slots in either case.")                               \
@@ -425,7 +425,7 @@
         "command. Clients follow the lines of their node, and scripts those of all nodes.")        \
     DIRECTIVE(LUA_RENAME_COMMANDS,                                                                 \
         "Scripts and functions follow rename-command, as in Redis. In a cluster that was "         \
-        "bootstrapped before version 0.23, it is off until you set it.")                           \
+        "upgraded from a release without it, it is off until you set it.")                         \
     DIRECTIVE(LUA_ACCEPT_PROBE,                                                                    \
         "Allows a build whose Lua computes differently to replay the scripts in the Raft log, "    \
         "which may change the data. The start-up error gives the value, which is valid only for "  \

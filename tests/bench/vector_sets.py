@@ -86,4 +86,4 @@ def measure_vector_sets(options: argparse.Namespace, report: Any) -> None:
                     rows.extend(measure_set(options, report, (redis, hamok), dimension, quantization))
             finally:
                 redis.stop()
-    report.block("vector-sets", "Vector sets", ["Case", "Redis 8.8", "Hamok", "Ratio"], rows)
+    report.block("vector-sets", "Vector sets", ["Case", "Redis 8.8", "Hamok", "Ratio"], vectors.grouped(rows))

@@ -1,4 +1,5 @@
 """Recall, CPU time and memory of vector graphs, beside a vector set (VADD, VSIM) of Redis 8 with equal M and EF."""
+import itertools
 import time
 
 import modules
@@ -125,6 +126,15 @@ def ratio_row(name, figures, unit):
     return modules.ratio_row(name, [unit.format(figure) for figure in figures], figures[1] / figures[0], "vectors")
 
 
+def grouped(rows: list[list[str]]) -> list[list[str]]:
+    """Turns the prefix that rows share, up to ": ", into a row above them."""
+    result = []
+    for prefix, group in itertools.groupby(rows, lambda row: row[0].partition(": ")[0]):
+        result.append([f"**{prefix}**", "", "", ""])
+        result += ([name.partition(": ")[2], *figures] for name, *figures in group)
+    return result
+
+
 def recall_row(name, theirs, ours):
     return [name, "" if theirs is None else f"{theirs:.3f}", f"{ours:.3f}", ""]
 
@@ -164,5 +174,5 @@ def measure_vectors(options, report):
                 rows.extend(measure_size(options, (Redis(redis), Hamok(hamok)), count, dimension, curves))
         finally:
             redis.stop()
-    report.block("vectors", "Vector graphs", ["Case", "Redis 8.8", "Hamok", "Ratio"], rows)
+    report.block("vectors", "Vector graphs", ["Case", "Redis 8.8", "Hamok", "Ratio"], grouped(rows))
     report.recall_chart = recall_svg(curves)

@@ -46,6 +46,17 @@ def render_list(names_by_reason):
     return lines
 
 
+def render_values(values):
+    """Leaves out what the page's introduction says of all directives."""
+    if re.fullmatch(r"|yes or no|a (number|size) of at least 0", values):
+        return ""
+    if minimum := re.fullmatch(r"a (?:number|size) of at least (-?\d+)", values):
+        return f"Minimum: {minimum[1]}."
+    if limits := re.fullmatch(r"a (?:number|size) from (\d+ to \d+)", values):
+        return f"Range: {limits[1]}."
+    return f"Takes {values}."
+
+
 def render_descriptions(rows):
     lines, last_section = [], None
     for section, name, alias, scope, values, default, summary in rows:
@@ -53,12 +64,10 @@ def render_descriptions(rows):
             lines += ["", f"## {section}", ""]
             last_section = section
         title = f"**`{name}`**" + (f" (alias `{alias}`)" if alias else "")
-        facts = [f"Default: `{default}`." if default else "Empty by default.",
+        facts = [default and f"Default: `{default}`.", render_values(values),
                  SPECIAL_SCOPE if name in DESCRIBED_IN_PROSE else SCOPES[scope]]
-        if values:
-            facts.insert(1, f"Takes {values}.")
         lines += wrap(f"* {title}: " + re.sub(r"[_*<$]", r"\\\g<0>", summary) + "<br>")
-        lines += wrap("  " + " ".join(facts))
+        lines += wrap("  " + " ".join(filter(None, facts)))
     return [*lines, ""]
 
 

@@ -14,7 +14,7 @@ from harness.checks import check, expect
 from harness.connection import Connection
 
 PAGE = pathlib.Path(__file__).resolve().parents[3] / "docs/reference/standalone-port.md"
-TITLES = {"all": "All shards", "shard": "The node's shard", "node": "The node or the connection", "refused": "Refused"}
+TITLES = {"all": "All shards", "shard": "The node's shard", "refused": "Refused"}
 THERE = shards.tag_in(16000, 16383)
 LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
 SHA = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"  # of "return 1"

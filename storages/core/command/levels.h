@@ -2,8 +2,8 @@
 #pragma once
 
 /* What entries, commands and effects may be, as a number in the log: the version of the peer
- * protocol that all members speak. It rises, never falls. A new one: its name here, what it brings
- * in docs/internals/versioning.md. */
+ * protocol that all members speak. It rises, never falls. Each feature gets a constant here, and
+ * each level a row in docs/internals/versioning.md. */
 enum storages_level {
     LEVEL_RELEASED = 3,    /* of the first release, and of each log that says none */
     LEVEL_OF_DATES = 4,    /* log time is elapsed time; dates follow wall time */

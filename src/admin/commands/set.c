@@ -85,7 +85,9 @@ static _Noreturn void undo_and_fail(const struct view *view, const struct change
             left = formatted("%s %s", left, view->nodes[i].name);
     }
     if (left[0] == '\0')
-        fail("correct the value or remove the cause, and repeat the command",
+        fail(strstr(cause, "immutable config") != NULL
+                 ? "edit each node's file, and restart the nodes one by one"
+                 : "correct the value or remove the cause, and repeat the command",
              "%s. All nodes have their previous settings", cause);
     fail("remove the cause, and repeat the command with the new or the old value",
          "%s. The nodes may differ now, because the change was not fully undone on%s", cause, left);

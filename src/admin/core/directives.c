@@ -17,6 +17,7 @@ static const struct directive_rule rules[] = {
     {"requirepass", "is the password of a user", "run: hamok password default"},
     {"raft-secret", "has its own command", "run: hamok rotate-secret"},
     {"cluster", "lists the members", "run hamok add or hamok remove"},
+    {"databases", "has its own command", "run: hamok cli RAFT SET databases NUMBER"},
     {"bind", CUTS_LINKS},
     {"bind-source-addr", CUTS_LINKS},
     {"port", CUTS_LINKS},

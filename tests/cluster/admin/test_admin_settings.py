@@ -55,7 +55,8 @@ def test_set_on_a_single_node(directory):
         for reason, *words in (("hamok password default", "requirepass", "hidden"), ("disconnect", "port", "1"),
                                ("hamok rotate-secret", "RAFT-SECRET", "hidden"), ("quote", "save", "60", "1"),
                                ("standard input", "masterauth", "hidden"), ("is empty", "masterauth"),
-                               ("no setting", "nonsense", "1"), ("immutable", "databases", "3"),
+                               ("no setting", "nonsense", "1"), ("RAFT SET databases", "databases", "3"),
+                               ("restart the nodes one by one", "http-bind", "127.0.0.2"),
                                ("previous settings", "timeout", "9", "hz", "x"),
                                ("locks this program out", "timeout", "9", "maxclients", "1"),
                                ("may not run CONFIG REWRITE", "timeout", "9", "--user", "weak")):

@@ -208,7 +208,8 @@ static void judge_source(struct verdict *verdict, const struct answer *reporter)
     else
         append(add(verdict, SEVERITY_NO_WRITES, "the cluster is not in sync with %s (%.*s%s%.*s)",
                    source, SPAN(state), error.size > 0 ? ": " : "", SPAN(error)),
-               "check that Redis, and see \"States\" in start/migrate-without-downtime.md in the "
+               "check that Redis, and see \"If following stops\" in start/migrate-from-redis.md in "
+               "the "
                "manual");
 }
 

@@ -45,13 +45,13 @@ static const struct health source_cases[] = {
     [HEALTH_SOURCE_INCOMPLETE] =
         {"critical", "A full sync from Redis has deleted the data, and has not finished.",
          "Clients receive -LOADING until a sync completes. Read source_error in INFO replication.",
-         "start/migrate-without-downtime.md"},
+         "start/migrate-from-redis.md#if-following-stops"},
     [HEALTH_SOURCE_DOWN] = {"warning", "The link to the Redis source is down.",
                             "Read source_error in INFO replication. The cluster keeps retrying.",
-                            "start/migrate-without-downtime.md"},
+                            "start/migrate-from-redis.md#if-following-stops"},
     [HEALTH_SOURCE_STOPPED] = {"critical", "Replication from the Redis source has stopped.",
                                "Read source_error in INFO replication for the cause.",
-                               "start/migrate-without-downtime.md"},
+                               "start/migrate-from-redis.md#if-following-stops"},
     [HEALTH_SOURCE_CUT_OVER] = {"warning", "A cut-over with Redis is in progress, so writes wait.",
                                 "If this lasts, read source_state in INFO replication.", ""},
     [HEALTH_SOURCE_CUT_OVER_STUCK] =

@@ -36,7 +36,8 @@ static struct {
     struct view view;     /* at the start */
     const char *folder;   /* for safety backups, and the copy of an input that is no file */
     struct dump_rules rules;
-    const char *present; /* the cluster's users and feeds, for dump_describe() */
+    const char *present;              /* the cluster's users and feeds, for dump_describe() */
+    bool has_modules, is_plain_redis; /* the cluster, and the file */
     struct address leader;
     struct connection *connection;
     int64_t id;         /* of the last BEGIN, or 0 */
@@ -325,6 +326,7 @@ static const struct node *open_cluster(const struct invocation *invocation) {
         (struct dump_rules){.version_check = read_setting("rdb-version-check", "strict"),
                             .lua_memory = read_setting("lua-memory", "1gb"),
                             .memory_limit = formatted("%lld", (long long)(limit > 0 ? limit : 0))};
+    restore.has_modules = read_setting("enabled-modules", "all")[0] != '\0';
     const char *users = list_names("user", WORDS("ACL", "USERS"));
     restore.present = formatted("%s%s", users, list_names("feed", WORDS("RAFT", "FEED", "LIST")));
     disconnect();
@@ -371,6 +373,7 @@ static void check_and_ask(const struct invocation *invocation, const struct node
              "the file cannot be restored, and nothing was changed");
     struct bytes facts = bytes_of_text(output);
     check_cluster(leader, facts);
+    restore.is_plain_redis = text_is(text_field(facts, "plain_redis"), "yes");
     dump_describe(path, facts, restore.present);
     for (size_t i = 0; i < restore.view.node_count; i++)
         if (restore.view.nodes[i].answer == NULL)
@@ -412,6 +415,12 @@ static int run(const struct invocation *invocation) {
     if (file == NULL) needless_copy = path;
     progress("The restore is complete.");
     if (restore.safety != NULL) progress("To undo it, run: hamok restore %s", restore.safety);
+    if (restore.has_modules && restore.is_plain_redis) {
+        progress("Warning: the file has no module data, but this cluster's modules are on. Some "
+                 "programs, "
+                 "such as Dapr, change their storage format when they find JSON.");
+        progress("If your Redis has no modules, first run: hamok set enabled-modules none");
+    }
     disconnect();
     return 0;
 }

@@ -128,6 +128,9 @@ static void print_findings(const struct dump_check *check) {
            statistics.bytes, check->keys, statistics.keys_expired, check->memory_bytes,
            check->highest_db, libraries_count(storages_libraries(check->storages)),
            schemas_count(check->storages), statistics.missing_slots > 0 ? "yes" : "no");
+    struct bytes level;
+    bool is_ours = rdb_reader_find_pair(check->reader, BYTES(RDB_AUX_LEVEL), &level);
+    printf("plain_redis: %s\n", is_ours || statistics.modules != 0 ? "no" : "yes");
     print_dump_users(check);
     print_dump_feeds(check);
     if (statistics.unknown_version != 0)

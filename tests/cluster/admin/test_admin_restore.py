@@ -21,6 +21,7 @@ from harness.nodes import RedisServer
 from harness.waits import await_fact
 
 KEYS = 1500
+MODULE_ADVICE = "hamok set enabled-modules none"
 BEGIN, FIRST_PIECE, SECOND_PIECE = 7, 9, 10  # the numbers of these requests
 
 
@@ -82,13 +83,16 @@ def test_restore_and_undo(node, dump):
     admin = Admin.of([node])
     expect_run(admin.run("restore", dump), 1, f"has {KEYS} keys", "--yes")
     expect(os.listdir(admin.directory), [], "the files after a refusal")
-    expect_run(admin.run("restore", "-", "--yes", stdin=dump.read_bytes()), 0, "To undo it")
+    expect_run(admin.run("restore", "-", "--yes", stdin=dump.read_bytes()), 0, "To undo it", MODULE_ADVICE)
     (safety,) = safety_backups(admin)
     expect((node.do("DBSIZE"), safety.stat().st_mode & 0o777, len(os.listdir(safety.parents[1]))), (KEYS, 0o600, 1),
            "the keys, the safety backup's mode, and the files that are left")
     local = Admin("--socket", node.directory + "/admin.sock")
-    expect_run(local.run("restore", safety.parent, "--yes"), 0, "has 1 keys")
+    undone = expect_run(local.run("restore", safety.parent, "--yes"), 0, "has 1 keys")
     expect(node.do("KEYS", "*"), ["old"], "the earlier data")
+    node.do("CONFIG", "SET", "enabled-modules", "none")
+    for done in (undone, expect_run(admin.run("restore", dump, "--yes"), 0)):
+        check(MODULE_ADVICE not in done.stdout + done.stderr, "our own backup, or no modules: no advice")
 
 
 def test_only_the_users_and_feeds_that_the_cluster_lacks_are_named(node):

@@ -2,31 +2,77 @@
 import concurrent.futures
 import contextlib
 import dataclasses
+import os
 import re
 import threading
 
 import pytest
 
-from harness import build
+from harness import admin, build
 from harness.checks import check
 from harness.connection import Connection
 from harness.example_shell import background_clusters
 from harness.examples import Section, parse_session
 
+SHARDS = "docs/operate/shards.md"
+GROW = "docs/start/grow-to-shards.md"
+ALL_KEYS = """$ for i in $(seq 100); do echo "GET key:$i"; done | hamok cli | grep -c -x '[0-9][0-9]*'\n100\n"""
+EVEN_SLOTS = "$ hamok cli INFO cluster | grep -c 'slots=546[12],'\n3\n"
+# What the test checks after a section, in addition to the page's own output.
+CHECKS = {
+    (SHARDS, "Set up"): """$ redis-cli -p 7001 GET key:3
+(error) MOVED 14915 127.0.0.1:7005
+$ redis-cli -p 9001 MGET key:1 key:3
+1) "1"
+2) "3"
+""",
+    (SHARDS, "Rebalance"): EVEN_SLOTS,
+    (SHARDS, "Restore it from its backup"): ALL_KEYS,
+    (SHARDS, "Restore all shards"): ALL_KEYS + "$ hamok cli -p 7002 CONFIG SET maxmemory-policy allkeys-lru\nOK\n",
+    (GROW, "Turn cluster mode on"): '$ hamok cli -p 7002 MGET key:1 key:2\n1) "1"\n2) "2"\n',
+    (GROW, "Rebalance"): EVEN_SLOTS + """$ hamok cli -p 7002 MGET key:1 key:2 key:3
+1) "1"
+2) "2"
+3) "3"
+$ hamok cli -p 7002 -n 1 LRANGE jobs:low 0 -1
+1) "third"
+""",
+    (GROW, "Go back to one group"): "$ hamok cli -p 7003 RENAME key:1 key:one\nOK\n",
+}
+
+
+def steps_of(page, *headings):
+    return [step for heading in headings
+            for step in Section(page, heading).steps() + parse_session(CHECKS.get((page, heading), ""))]
+
 
 def shard_runbooks(first_heading):
     """The steps from this heading to the end of the page."""
-    text = (build.ROOT / "docs/operate/shards.md").read_text(encoding="utf-8").split(f"\n## {first_heading}\n")[1]
-    blocks = re.findall(r"^```console\n(.*?)^```$", text, re.M | re.S)
-    return [step for block in blocks for step in parse_session(block)]
+    headings = re.findall(r"^##+ (.*)", (build.ROOT / SHARDS).read_text(encoding="utf-8"), re.M)
+    return steps_of(SHARDS, *(heading for heading in headings[headings.index(first_heading):]
+                              if "```console" in Section(SHARDS, heading).text))
+
+
+@contextlib.contextmanager
+def terminal(shell, port_count):
+    """Like background_clusters(), with the program hamok and with exports that last."""
+    shell.environment["PATH"] = f"{os.path.dirname(admin.PROGRAM)}:{shell.environment['PATH']}"
+    with background_clusters(shell, port_count) as (run, with_free_ports):
+        def run_steps(steps):
+            for step in steps:
+                if exported := re.fullmatch(r"export (\w+)=(.*)", step.command):
+                    shell.environment[exported[1]] = with_free_ports(exported[2])
+                else:
+                    run(step)
+
+        yield run_steps, with_free_ports
 
 
 @pytest.mark.full
 @pytest.mark.no_sanitizers
 def test_shards(shell):
-    with background_clusters(shell, 10) as (run, _):
-        for step in shard_runbooks("Set up"):
-            run(step)
+    with terminal(shell, 10) as (run, _):
+        run(shard_runbooks("Set up"))
 
 
 @pytest.mark.full
@@ -34,15 +80,15 @@ def test_shards(shell):
 def test_shards_on_standalone_ports(shell):
     """The runbooks after "Grow to shards", with no port for cluster clients on any node."""
     def guide(*headings):
-        return [step for heading in headings for step in Section("docs/start/grow-to-shards.md", heading).steps()]
+        return steps_of(GROW, *headings)
 
     steps = [*guide("Start with one group", "Move the keys at once")[:-1],
              *guide("Make the port a standalone port"), guide("Turn cluster mode on")[0], *guide("Add shards")[:2],
              *shard_runbooks("Add a shard")]
-    with background_clusters(shell, 10) as (run, _):
+    with terminal(shell, 10) as (run, _):
         for step in steps:
             command = step.command.replace("-- --cluster-enabled", "-- --port-mode standalone --cluster-enabled")
-            run(dataclasses.replace(step, command=command))
+            run([dataclasses.replace(step, command=command)])
 
 
 @contextlib.contextmanager
@@ -83,16 +129,11 @@ def application(address):
 @pytest.mark.full
 @pytest.mark.no_sanitizers
 def test_grow_to_shards(shell):
-    page = "docs/start/grow-to-shards.md"
-    with background_clusters(shell, 9) as (run, with_free_ports):
-        def run_sections(*headings):
-            for step in (step for heading in headings for step in Section(page, heading).steps()):
-                run(step)
-
-        run_sections("Start with one group", "Find what would break", "Move the keys at once")
+    with terminal(shell, 9) as (run, with_free_ports):
+        run(steps_of(GROW, "Start with one group", "Find what would break", "Move the keys at once"))
         with application(("127.0.0.1", int(with_free_ports("7002")))):
-            run_sections("Make the port a standalone port", "Turn cluster mode on", "Add shards", "Rebalance",
-                         "Go back to one group")
+            run(steps_of(GROW, "Make the port a standalone port", "Turn cluster mode on", "Add shards", "Rebalance",
+                         "Go back to one group"))
 
 
 @pytest.mark.full

@@ -249,6 +249,7 @@ def test_scale(site):
         before = site.pods()
         for _ in range(2):
             site.follow(OPERATE, "Scale up")
+            site.await_voters(5)
             site.await_ready(5)
             writers.await_progress("with five nodes")
             site.follow(OPERATE, "Scale down")
@@ -265,6 +266,7 @@ def test_shards(site):
     site.fill()
     expect(site.cli("hamok-0", "ACL SETUSER reports on nopass"), "OK", "a user")
     site.follow(OPERATE, "Add shards")
+    check("cluster_shards:3" in site.cli("hamok-0", "INFO cluster"), "the shards have joined")
     site.expect_spread(3, "after adding")
     expect(site.cli("hamok-s1-2", "-c GET key:1"), "1", "a redirection to a pod's name")
     check("reports" in site.cli("hamok-s2-1", "ACL USERS"), "a new shard has the users")
@@ -273,6 +275,7 @@ def test_shards(site):
     expect(site.run("kubectl get job hamok-reshard --output 'jsonpath={.metadata.uid}'"), job, "no other Job runs")
     expect(site.run("kubectl exec hamok-s2-1 -- /etc/hamok/reshard 3"), "The cluster has 3 shards\n", "a repetition")
     site.follow(OPERATE, "Remove shards")
+    check("cluster_shards:1" in site.cli("hamok-0", "INFO cluster"), "the drained shards are forgotten")
     site.expect_spread(1, "after removing")
     expect(site.run("kubectl get pvc,configmaps --output name").count("hamok"), 4, "three claims and a ConfigMap")
 
@@ -286,7 +289,8 @@ def test_restored_shards(site):
     site.run(f"{HELM_UPGRADE} --set backup.enabled=true,backup.keep=1")
     first, second = site.back_up(), site.back_up()
     check(len(second) == 1 and first != second and second[0].startswith("backup-"), f"one is kept: {first}, {second}")
-    site.follow(OPERATE, "Back up several shards")
+    *_, (open_shell, _, close_shell) = Section(OPERATE, "Back up").sessions()
+    site.terminal.run_steps([open_shell, *Section(OPERATE, "Back up several shards").steps(), close_shell])
 
     old = site.pods()
     site.run("kubectl delete pvc data-hamok-{0,1,2} --wait=false; kubectl delete pod hamok-{0,1,2}")
@@ -294,22 +298,25 @@ def test_restored_shards(site):
     await_fact(lambda: "cluster_claim_problem" in site.cli("hamok-0", "CLUSTER INFO || true"), "it does not join")
     check(site.cli("hamok-0", "SET key:1 wrong").startswith("CLUSTERDOWN"), "the empty shard serves nothing")
     await_fact(lambda: "master,fail" in site.cli("hamok-s1-0", "CLUSTER NODES"), "the others miss the lost shard")
-    forget, copy, start = Section(OPERATE, "Restore one shard").sessions()
+    forget, start_shard = Section(OPERATE, "Restore one shard").sessions()
+    stop, (move_aside,), (copy,), start = Section(OPERATE, "Restore").sessions()
     old = site.pods()
     site.terminal.run_steps(forget)
     site.await_new_pods(old)
-    site.terminal.run_steps([*copy, *start])
+    site.run(move_aside.command)
+    site.run(copy.command.replace("< dump.rdb", "< backup/shard-0.rdb"))
+    site.terminal.run_steps(start_shard)
     site.expect_spread(3, "after the restore of one")
+    site.run("for pod in hamok-{0,1,2}; do kubectl exec $pod -- rm -r /data/old; done")
 
     expect(site.cli("hamok-s1-0", "FLUSHALL"), "OK", "the mistake")
-    stop, (move_aside,), _, start = Section(OPERATE, "Restore").sessions()
     old = [site.kubelet.pods[f"{name}-{number}"] for name in site.shard_names() for number in range(3)]
     site.terminal.run_steps(stop)
     site.await_new_pods(old)
     site.run(move_aside.command.replace("hamok-0 hamok-1 hamok-2", " ".join(pod.name for pod in old)))
     site.follow(OPERATE, "Restore all shards")
     old = [site.kubelet.pods[pod.name] for pod in old]
-    site.terminal.run_steps(start[:-1])
+    site.terminal.run_steps(start)
     site.await_new_pods(old)
     site.expect_spread(3, "after the restore of all")
 
@@ -426,6 +433,7 @@ def test_backup_and_restore(site):
         site.await_running(old=before)
         site.terminal.run_steps([*first_steps, *move_aside, *copy, *start])
         site.await_ready()
+        expect(site.cli("hamok-2", "GET greeting"), "hello", "a key of the restored file")
         writers.verify()
         check("reports" in site.cli("hamok-1", "ACL USERS"), "the users are restored")
 
@@ -438,13 +446,14 @@ def test_backup_and_restore(site):
     expect(site.cli("hamok-0", "GET later"), "1", "the export has the last write")
 
     expect(site.cli("hamok-1", "GET later"), "1", "the survivor has all writes")
-    stop, (inspect,), (confirm,), start = Section(OPERATE, "Recover from a lost quorum").sessions()
+    lose, (inspect, confirm) = Section(OPERATE, "Recover from a lost quorum").sessions()
     before = site.pods()
-    site.terminal.run_steps(stop)
+    site.terminal.run_steps(lose)
     site.await_running(old=before)
     check_recovery(inspect, confirm, lambda command: run_in_terminal(site.terminal.script(command)))
     site.terminal.run_steps(start)
     site.await_ready()
+    expect(site.cli("hamok-2", "GET greeting"), "hello", "an empty pod has joined the survivor")
     writers.verify()
 
 

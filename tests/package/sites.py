@@ -105,6 +105,10 @@ class Site:
     def follow(self, page, heading):
         self.run(Section(page, heading).steps())
 
+    def set_up(self):
+        """Gives a, b and c a running cluster of hamok-init, in which "greeting" is "hello"."""
+        self.follow("docs/start/cluster.md", "Set up a cluster with one command")
+
     def expect(self, name, command, output):
         """A step of the test's own, between those of the manual."""
         self.run([Step(name, command, output)])

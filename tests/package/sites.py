@@ -1,13 +1,14 @@
 """Several machines with the package, on which a test runs shell commands as the manual shows them.
 
-There is no systemd and no ssh server here, so systemctl, ssh and scp are carried out by the test."""
+There is no systemd and no ssh server here, so systemctl, journalctl, ssh and scp are carried out by the test."""
+import dataclasses
 import glob
 import os
 import shlex
 import subprocess
 
 from harness import scope
-from harness.examples import Section, Step, check_step, run_in_terminal
+from harness.examples import SAMPLE, Section, Step, check_step, run_in_terminal
 from package.machines import CONF, Machine
 
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
@@ -19,15 +20,26 @@ class Site:
     def __init__(self, prepared, names):
         _, work, installed = prepared
         self.machines = {name: Machine(work, installed) for name in names}
-        hosts = "".join(f"{machine.address} {name}.example\n" for name, machine in self.machines.items())
+        self.write_hosts()
         for machine in self.machines.values():
-            machine.system.write("etc/hosts", "127.0.0.1 localhost\n" + hosts)
+            machine.system.replace_program("usr/bin/journalctl", "cat /service.log")
             os.makedirs(machine.system.path("backup"), exist_ok=True)
             os.makedirs(machine.system.path("session"))
         self.exports = []  # the "export" commands so far; they apply to all shells
-        self.starting = []  # machines started with --no-block
+        self.samples = {}  # what the latest outputs had in place of the manual's sample values
+        self.starting = set()  # machines started with --no-block
         self.redis = {}  # the processes of Redis, by machine and unit
         scope.on_exit(self.kill_redis)
+
+    def write_hosts(self):
+        hosts = "".join(f"{machine.address} {name}.example\n" for name, machine in self.machines.items())
+        for machine in self.machines.values():
+            machine.system.write("etc/hosts", "127.0.0.1 localhost\n" + hosts)
+
+    def swap_names(self, one, other):
+        """Changes DNS, so that each name points to the other's machine."""
+        self.machines[one], self.machines[other] = self.machines[other], self.machines[one]
+        self.write_hosts()
 
     def kill_redis(self):
         for process in self.redis.values():
@@ -35,6 +47,7 @@ class Site:
             process.wait()
 
     def kill(self, name):
+        self.starting.discard(self.machines[name])
         self.machines[name].kill()
 
     def start_redis(self, name, unit, *arguments, **options):
@@ -58,9 +71,11 @@ class Site:
         assert unit == "hamok-server" and action in (["start"], ["stop"], ["restart"], ["enable", "--now"])
         if action in (["stop"], ["restart"]) and machine.process.poll() is None:
             assert machine.stop() == 0, f"{machine.name} does not stop cleanly"
-        if action != ["stop"]:
-            machine.start()
-            self.starting.append(machine)
+        if action == ["stop"]:
+            self.starting.discard(machine)
+            return
+        machine.start()
+        self.starting.add(machine)
         while self.starting and "--no-block" not in words:
             assert self.starting.pop().await_ready(), "a node does not become ready"
 
@@ -82,8 +97,19 @@ class Site:
         script = "\n".join(["cd /session", *self.exports, command])
         return ["ip", "netns", "exec", machine.name, *machine.system.inside("bash", "-ec", script)]
 
-    def execute(self, machine, command):
-        return run_in_terminal(self.arguments(machine, command), env=ENVIRONMENT)
+    def with_ssh(self, machine, command):
+        """Like arguments(). A part of the pipeline that begins with ssh runs on that machine, outside of the session."""
+        if not command.startswith("ssh "):
+            return self.arguments(machine, command)
+        parts = []
+        for part in command.split(" | "):
+            program, login, *words = *shlex.split(part), ""
+            parts.append(self.arguments(self.machine_at(login), f"cd /; {' '.join(words)}") if program == "ssh"
+                         else self.arguments(machine, part))
+        return ["bash", "-o", "pipefail", "-c", " | ".join(map(shlex.join, parts))]
+
+    def execute(self, machine, command, agrees=False):
+        return run_in_terminal(self.with_ssh(machine, command), agrees, env=ENVIRONMENT)
 
     def run(self, steps):
         """The workstation with the prompt "$" is machine a."""
@@ -92,15 +118,19 @@ class Site:
             program, *words = step.command.split()
             if program == "systemctl":
                 self.systemctl(machine, words)
-            elif program == "ssh":
-                assert words[1] == "systemctl"
+            elif program == "ssh" and words[1] == "systemctl":
                 self.systemctl(self.machine_at(words[0]), words[2:])
             elif program == "scp":
                 self.scp(machine, *shlex.split(step.command)[1:])
             elif program == "export":
                 self.exports.append(step.command)
             else:
-                check_step(step, lambda command, machine=machine: self.execute(machine, command))
+                self.check(machine, step)
+
+    def check(self, machine, step):
+        command = SAMPLE.sub(lambda sample: self.samples.get(sample[0], sample[0]), step.command)
+        self.samples |= check_step(dataclasses.replace(step, command=command),
+                                   lambda command: self.execute(machine, command, "[y/N] y" in step.output))
 
     def follow(self, page, heading):
         self.run(Section(page, heading).steps())

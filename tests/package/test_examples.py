@@ -1,46 +1,82 @@
-"""Runs the manual's examples for machines with the package as they are written, and compares their
-output: installation, migration, bootstrap, backup, restore, node replacement and daily operations."""
+"""Runs the manual's procedures for machines with the package as they are written, and compares their output:
+installation, bootstrap, membership, backup, restore and disaster recovery."""
 import dataclasses
-import os
+import datetime
+import glob
 import re
-import shutil
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness.checks import check
+from harness.checks import check, expect
 from harness.examples import Section, check_recovery, check_step, run_in_terminal
 from harness.waits import await_fact
-from package.machines import System, library_packages
+from package.machines import CONF, System, library_packages
 from package.sites import Site
 
 pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, pytest.mark.isolated("installed"), pytest.mark.starts_first]
 
+ADMIN = "docs/operate/admin.md"
 BACKUP = "docs/operate/backup-and-restore.md"
-CLUSTER = "docs/start/cluster.md"
+BY_HAND = "docs/reference/by-hand.md"
 MEMBERSHIP = "docs/operate/membership.md"
+RECOVERY = "docs/operate/disaster-recovery.md"
 WITNESS = "docs/operate/witness.md"
-STATUS = "redis-cli --raw RAFT STATUS"
+SET_UP = "docs/start/cluster.md", "Set up a cluster with one command"
+SAMPLE_TIME = "2023-11-14T22:13:20.250Z"
 # With "greeting", the 20000 keys of the manual's examples.
-FILL = """redis-cli EVAL "for i = 2, 20000 do redis.call('SET', i, i) end" 0"""
+FILL = """hamok cli EVAL "for i = 2, 20000 do redis.call('SET', i, i) end" 0"""
+EMPTY = "find /var/lib/hamok -mindepth 1 -delete"
 
 
 def on(name, steps):
-    """The steps for machine a, as they are repeated on another machine."""
+    """The steps for one machine, as they are repeated on another."""
     return [dataclasses.replace(step, machine=name) for step in steps]
 
 
-def test_single_node(prepared):
-    site = Site(prepared, "a")
-    _, first_start = Section("docs/start/install.md", "Debian package").sessions()
-    site.run(first_start)
-    site.expect("a", "redis-cli SET greeting hello", "OK")
-    site.follow(BACKUP, "Back up")
-    site.expect("a", "redis-cli SET greeting changed", "OK")
-    site.follow(BACKUP, "Restore a single node")
-    site.expect("a", FILL, "(nil)")
-    site.follow(BACKUP, "Export a stopped node's data")
+def replacing(old, new, steps):
+    return [dataclasses.replace(step, command=step.command.replace(old, new), output=step.output.replace(old, new))
+            for step in steps]
+
+
+def run_while_it_waits(site, waiting, meanwhile, cli="hamok cli"):
+    """`waiting` ends with a command that waits for a new node, which the steps in `meanwhile` start."""
+    def waits():
+        return any("cmd=raft|add" in site.execute(site.machines["a"], f"{cli} -h {name}.example CLIENT LIST")[1]
+                   for name in "ab")
+
+    site.run(waiting[:-1])
+    with ThreadPoolExecutor(1) as other_terminal:
+        added = other_terminal.submit(site.run, waiting[-1:])
+        await_fact(lambda: added.done() or waits(), "RAFT ADD waits")
+        site.run(meanwhile)
+        added.result()
+
+
+def add(site, name):
+    run_while_it_waits(site, *(replacing("d.example", f"{name}.example", session)
+                               for session in Section(MEMBERSHIP, "Add a node").sessions()))
+
+
+def expect_healthy(site):
+    healthy, _ = Section(ADMIN, "Check the cluster").steps()
+    site.run([healthy])
+
+
+def expect_data(site, name):
+    site.expect("a", f"hamok cli -h {name}.example GET greeting", '"hello"')
+    site.expect("a", f"hamok cli -h {name}.example DBSIZE", "(integer) 20000")
+
+
+def change_data(site):
+    site.expect("a", "hamok cli SET greeting changed", "OK")
+
+
+def lose(site, names):
+    for name in names:
+        site.kill(name)
+    for name in names:
+        site.expect(name, EMPTY, "")
 
 
 def test_libhamok(prepared):
@@ -56,41 +92,21 @@ def test_libhamok(prepared):
                                                          env={"PATH": "/usr/sbin:/usr/bin"}))
 
 
-def test_migration(prepared):
-    site = Site(prepared, "a")
-    machine = site.machines["a"]
-    directory = machine.system.path("var/lib/redis")
-    shutil.rmtree(directory, ignore_errors=True)
-    os.makedirs(directory)
-    # With the umask of Debian's unit, so that the user hamok cannot read the dump.
-    site.start_redis("a", "redis-server", "--dir", directory, umask=0o007)
-    await_fact(lambda: machine.ask("SET", "greeting", "hello") == "OK", "Redis starts")
-    site.expect("a", FILL, "(nil)")
-    site.follow("docs/start/migrate-from-redis.md", "Replace a Redis on the same machine")
-
-
-def test_hamok_init(prepared):
-    site = Site(prepared, "abcd")
-    site.follow(CLUSTER, "Set up a cluster with one command")
-    add, start = Section(CLUSTER, "Add a machine").sessions()
-    clients = "hamok cli CLIENT LIST"
-    with ThreadPoolExecutor(1) as other_terminal:
-        added = other_terminal.submit(site.run, add)
-        await_fact(lambda: added.done() or "cmd=raft|add" in site.execute(site.machines["a"], clients)[1], "it waits")
-        site.run(start)
-        added.result()
-
-
-def daily_operations(site):
-    for page, heading in (("monitoring", "Health check"),
-                          ("monitoring", "Verify the replicas"),
-                          ("acl-and-tls", "Access control (ACL)"),
-                          ("disks", "Log compaction"),
-                          ("configuration", "Add databases"),
-                          ("membership", "Rolling restart"),
-                          ("membership", "Keep a node from leading"),
-                          ("membership", "Transfer leadership")):
-        site.follow(f"docs/operate/{page}.md", heading)
+def restore_online(site):
+    site.follow(BACKUP, "Back up")
+    site.expect("a", "hamok cli -h a.example FLUSHALL", "OK")
+    site.follow(BACKUP, "Keep the writes after a FLUSHALL")
+    site.follow(BACKUP, "Undo a FLUSHALL")
+    expect_data(site, "c")
+    change_data(site)
+    before_flush = datetime.datetime.fromisoformat(site.samples[SAMPLE_TIME]) - datetime.timedelta(milliseconds=1)
+    site.samples[SAMPLE_TIME] = before_flush.isoformat()
+    site.follow(BACKUP, "Restore to a given time")
+    expect_data(site, "c")
+    change_data(site)
+    site.follow(BACKUP, "Restore without a restart")
+    expect_data(site, "c")
+    site.follow(BACKUP, "Turn on the history")
 
 
 def restore_cluster(site):
@@ -98,90 +114,176 @@ def restore_cluster(site):
     for name in "abc":
         site.run(on(name, move_aside))
     site.run(put_backup + start)
+    expect_healthy(site)
+    expect_data(site, "b")
+
+
+def restore_offline_twice(site):
+    """Returns with a cluster in which RAFT CRASH works."""
+    identities = set()
+    for name in "abc":
+        site.expect(name, f"echo 'enable-debug-command yes' >> /{CONF}", "")
+    system = site.machines["a"].system
+    for _ in range(2):
+        change_data(site)
+        identities.add(system.read("var/lib/hamok/node"))
+        restore_cluster(site)
+    kept = [system.read(path) for path in glob.glob(system.path("var/lib/hamok.old-*/node"))]
+    expect(sorted(kept), sorted(identities), "each restore has set the directory aside")
+
+
+def crash(site, names, until):
+    """Acts as the supervisor of these machines, until the command succeeds."""
+    def supervise():
+        for machine in map(site.machines.get, names):
+            if machine.process.poll() is not None:
+                machine.start()
+        return site.execute(site.machines["a"], until)[0] == 0
+
+    site.execute(site.machines["a"], "hamok cli -h a.example RAFT CRASH")
+    await_fact(supervise, until)
+
+
+def survive_crashing_commands(site):
+    crash(site, "abc", until="journalctl -u hamok-server | grep 'Skipped index' && hamok status")
+    check(any("Halted at index" in machine.log() for machine in site.machines.values()), "a node has halted before")
+    site.kill("c")
+    site.run(Section(ADMIN, "Check the cluster").steps()[1:])
+    crash(site, "ab", until="for node in a b; do hamok cli -h $node.example INFO raft | grep halt:never-applied; done")
+    site.follow(RECOVERY, "If a node stays halted")
+    await_fact(lambda: site.execute(site.machines["a"], "hamok cli SET greeting hello")[1] == "OK\n", "it serves")
 
 
 def recover_lost_quorum(site):
-    site.expect("a", FILL, "(nil)")
-    for name in "bc":
-        site.kill(name)
-    for name in "bc":
-        site.expect(name, "find /var/lib/hamok -mindepth 1 -delete", "")
-    stop, inspect, confirm, *rest = Section("docs/operate/disaster-recovery.md", "Recover from one survivor").steps()
+    site.expect("a", "hamok cli -h a.example RAFT BARRIER", "(integer) 5312")
+    lose(site, "bc")
+    stop, inspect, confirm, *rest = Section(RECOVERY, "Recover from one survivor").steps()
     site.run([stop])
     check_recovery(inspect, confirm, lambda command: site.execute(site.machines["a"], command))
     site.run(rest)
-    site.expect("b", "redis-cli DBSIZE", "(integer) 20000")
+    expect_data(site, "b")
 
 
-def replace_dead_node(site):
-    section = Section(MEMBERSHIP, "Replace a dead node")
-    announce, start = section.sessions()
-    site.expect("a", "redis-cli RAFT TRANSFER 2", "OK")
-    site.kill("c")
-    site.configure("d", section)
-    with ThreadPoolExecutor(1) as other_terminal:
-        announced = other_terminal.submit(site.run, announce)
-        await_fact(lambda: announced.done()
-                   or "cmd=raft|add" in site.execute(site.machines["a"], "redis-cli CLIENT LIST")[1],
-                   "RAFT ADD waits")
-        site.run(start)
-        announced.result()
-    await_fact(lambda: re.search(r"d.example:6379 +voter", site.execute(site.machines["a"], STATUS)[1]), "d votes")
-    site.expect("d", "redis-cli GET greeting", '"hello"')
+def test_backup_and_disaster_recovery(prepared):
+    site = Site(prepared, "abc")
+    site.set_up()
+    site.follow(ADMIN, "Run a Redis command")
+    site.expect("a", FILL, "(nil)")
+    restore_online(site)
+    site.follow(BACKUP, "Export a stopped node's data")
+    restore_offline_twice(site)
+    survive_crashing_commands(site)
+    recover_lost_quorum(site)
 
 
-def test_life_of_a_cluster(prepared):
+def repair_corrupt_node(site):
+    site.expect("c", "systemctl stop hamok-server", "")
+    site.expect("c", "sed -i 's/hello/jello/' /var/lib/hamok/log-*[0-9]", "")
+    site.expect("c", "systemctl start hamok-server", "")
+    site.follow(RECOVERY, "Corrupt log or snapshot")
+    expect_healthy(site)
+
+
+def move_node(site):
+    copy, start = Section(MEMBERSHIP, "Move a node").sessions()
+    site.run(copy)
+    site.swap_names("c", "d")
+    site.run(replacing("d.example", "c.example", start))
+    site.expect("d", EMPTY, "")
+
+
+def test_membership(prepared):
     site = Site(prepared, "abcd")
-    bootstrap = Section(CLUSTER, "Write the configuration yourself")
+    site.set_up()
+    site.expect("a", FILL, "(nil)")
+    site.follow(MEMBERSHIP, "Keep a node from leading")
+    site.follow(MEMBERSHIP, "Transfer leadership")
+    for name in "acb":
+        site.run(replacing("a.example", f"{name}.example", Section(MEMBERSHIP, "Rolling restart").steps()))
+    repair_corrupt_node(site)
+    move_node(site)
+    expect_data(site, "c")
+
+    lose(site, "c")
+    site.follow(MEMBERSHIP, "Replace a lost volume")
+    expect_data(site, "c")
+    site.follow(MEMBERSHIP, "Replace lost volumes automatically")
+    lose(site, "c")
+    site.expect("c", "systemctl start hamok-server", "")
+    expect_healthy(site)
+
+    add(site, "d")
+    expect_data(site, "d")
+    site.follow(MEMBERSHIP, "Remove a node")
+    site.expect("d", EMPTY, "")
+    site.kill("c")
+    _, start = Section(MEMBERSHIP, "Add a node").sessions()
+    run_while_it_waits(site, Section(MEMBERSHIP, "Replace a dead node").steps(), start)
+    expect_healthy(site)
+    expect_data(site, "d")
+
+
+def test_single_node_grows(prepared):
+    site = Site(prepared, "abc")
+    init, *rest = Section(*SET_UP).steps()
+    site.run(replacing(" b.example c.example", "", [init]))
+    site.run(replacing(" --no-block", "", [step for step in rest if not re.search("[bc].example", step.command)]))
+    site.expect("a", FILL, "(nil)")
+    site.follow(BACKUP, "Back up")
+    site.expect("a", "cp /backup/*/dump.rdb /backup", "")
+    for _ in range(2):
+        change_data(site)
+        site.follow(BACKUP, "Restore a single node")
+    site.expect("a", "cd /var/lib/hamok && echo before-restore-*/node", "before-restore-1/node before-restore-2/node")
+    for name in "bc":
+        add(site, name)
+    expect_healthy(site)
+    expect_data(site, "c")
+
+
+def test_witness(prepared):
+    site = Site(prepared, "abc")
+    site.follow(WITNESS, "Set up a witness")
+    site.run(Section(*SET_UP).steps()[1:])
+    site.expect("a", FILL, "(nil)")
+    to_witness, start = Section(WITNESS, "Change a node's role").sessions()
+    run_while_it_waits(site, replacing(" --witness", "", to_witness), start)
+    expect_data(site, "c")
+    run_while_it_waits(site, to_witness, start)
+    site.expect("a", "hamok cli -h c.example INFO raft | grep raft_node_role", "raft_node_role:witness")
+    site.expect("a", "hamok cli -h c.example RAFT SNAPSHOT", "(integer) 5312")
+    lose(site, "ab")
+    site.follow(RECOVERY, "Recover from a witness")
+    restore_cluster(site)
+
+
+def test_first_start(prepared):
+    site = Site(prepared, "a")
+    _, first_start = Section("docs/start/install.md", "Debian package").sessions()
+    site.run(first_start)
+    site.expect("a", "redis-cli SET greeting hello", "OK")
+    site.follow("docs/reference/backups.md", "SAVE and `redis-cli --rdb`")
+    site.expect("a", "hamok-server --check-dump /backup/dump.rdb | grep ^keys", "keys: 1")
+
+
+def test_by_hand(prepared):
+    site = Site(prepared, "abcd")
+    bootstrap = Section(BY_HAND, "Write the configuration yourself")
     site.configure("abc", bootstrap)
     site.run(bootstrap.steps())
-    daily_operations(site)
-    site.follow(BACKUP, "Back up")
-    site.expect("a", "redis-cli SET greeting changed", "OK")
-    restore_cluster(site)
-    recover_lost_quorum(site)
-    replace_dead_node(site)
-    site.follow(MEMBERSHIP, "Remove a node")
-    site.follow("docs/operate/tuning.md", "Election timeout")
+    site.follow(BY_HAND, "Leader priorities")
+    to_witness = Section(BY_HAND, "Change a role with a restart").steps()
+    site.run(to_witness)
+    site.run(replacing("witness", "data", to_witness))
+    site.expect("c", "redis-cli GET greeting", '"hello"')
 
-
-def start_redis_with_sentinels(site):
-    """A primary on machine a, its replica on b, and a Sentinel on each of the three."""
-    primary = site.machines["a"].address
-    for name, machine in site.machines.items():
-        directory = machine.system.path("session")
-        if name != "c":
-            site.start_redis(name, "redis-server", "--dir", directory, "--save", "", "--requirepass", "PASSWORD",
-                             "--masterauth", "PASSWORD", "--repl-diskless-sync-delay", "0",
-                             *(["--replicaof", primary, "6379"] if name == "b" else []))
-        machine.system.write("session/sentinel.conf", f"dir {directory}\nsentinel monitor mymaster {primary} 6379 2\n"
-                                                      "sentinel auth-pass mymaster PASSWORD\n")
-        site.start_redis(name, "redis-sentinel", f"{directory}/sentinel.conf", "--sentinel")
-    await_fact(lambda: "master_link_status:up" in site.machines["b"].ask("-a", "PASSWORD", "INFO"), "Redis replicates")
-
-
-def restore_from_witness(site):
-    """The steps of disaster-recovery.md, with machine a as the full-size machine."""
-    site.expect("c", "redis-cli RAFT SNAPSHOT", "(integer) 5312")
-    for name in "ab":
-        site.kill(name)
-    site.expect("a", "find /var/lib/hamok -mindepth 1 -delete", "")
-    site.expect("c", "systemctl stop hamok-server", "")
-    subprocess.run(["cp", "-aT", *(site.machines[name].system.path("var/lib/hamok") for name in "ca")], check=True)
-    site.follow(BACKUP, "Export a stopped node's data")
-    restore_cluster(site)
-
-
-def test_life_with_a_witness(prepared):
-    site = Site(prepared, "abc")
-    start_redis_with_sentinels(site)
-    section = Section(WITNESS, "Move from Redis Sentinel on the same three machines")
-    prepare_redis, *rest = section.sessions()
-    site.run(prepare_redis)
-    site.expect("a", FILL, "(nil)")
-    site.configure("abc", section)
-    for session in rest:
-        site.run(session)
-    site.expect("a", "redis-cli DBSIZE", "(integer) 20000")
-    site.follow(WITNESS, "Change a node's role")
-    restore_from_witness(site)
+    section = Section(BY_HAND, "Add, replace or remove a node")
+    replace, remove = section.sessions()
+    site.kill("c")
+    join = re.search("`(join .*?)`", section.text)[1]
+    site.machines["d"].system.write(CONF, re.sub("cluster .*", join, bootstrap.configuration()))
+    run_while_it_waits(site, replace, on("d", bootstrap.steps()[2:3]), "redis-cli")
+    await_fact(lambda: re.search(r"d.example:6379 +voter",
+                                 site.execute(site.machines["a"], "redis-cli --raw RAFT STATUS")[1]), "d votes")
+    site.expect("d", "redis-cli GET greeting", '"hello"')
+    site.run(remove)

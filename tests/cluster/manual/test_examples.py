@@ -108,8 +108,8 @@ def test_single_node(shell):
 
 @pytest.mark.heavy
 def test_lost_volume(shell):
-    section = Section("docs/operate/membership.md", "Replace a lost volume")
-    (logged,), (step,) = section.blocks("text"), section.steps()
+    """The logged command works. tests/package runs the one of `hamok`."""
+    (logged,) = Section("docs/operate/membership.md", "Replace a lost volume").blocks("text")
     with nodes.Cluster(shell.server, 3) as cluster:
         first, _, lost = sorted(cluster, key=lambda node: node.address)
         address = "%s:%d" % lost.address
@@ -118,9 +118,8 @@ def test_lost_volume(shell):
         lost.start()
         line = " ".join(logged.split()).replace("c.example:6379", address)
         await_fact(lambda: line in lost.log(), "the node logs the command")
-        command = step.command.replace("c.example:6379", address)
-        command = command.replace("redis-cli", f"redis-cli -p {first.address[1]}")
-        shell.run(Step(None, command, step.output), {})
+        command = line.rpartition("run on a member: ")[2]
+        shell.run(Step(None, f"redis-cli -p {first.address[1]} {command}", "(integer) 4"), {})
         nodes.await_ok(lost, "SET key value")
 
 

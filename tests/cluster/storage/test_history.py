@@ -15,7 +15,7 @@ import time
 
 import pytest
 
-from harness import build, nodes, scope
+from harness import admin, build, nodes, scope
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.examples import Section, check_step, run_in_terminal
@@ -27,7 +27,6 @@ pytestmark = pytest.mark.no_sanitizers
 
 FILE = pathlib.Path("dump.rdb")
 PAGE = "docs/operate/backup-and-restore.md"
-ISO_TIME = r"\d{4}-\d\d-\d\dT[\d:.]+Z"
 WITH_HISTORY = ["--raft-history", "1h", "--raft-log-retain", "0"]
 FILLER = random.randbytes(150000).hex()
 MB = 1 << 20
@@ -121,6 +120,7 @@ class Manual:
         self.samples = {}  # the manual's values in commands, and the real ones
 
     def execute(self, node, command):
+        command = re.sub(r"^ssh \S+ |^s(?=cp )|root@a.example:", "", command)
         if command.startswith(("systemctl stop", "chown")):
             node.kill()
             return 0, ""
@@ -131,20 +131,19 @@ class Manual:
             return 0, ""
         for text, real in {**self.samples, "/backup": os.getcwd(), "/var/lib/hamok": node.directory,
                            "hamok-server": shlex.quote(build.SERVER),
-                           "redis-cli": f"redis-cli -p {node.address[1]}"}.items():
+                           "hamok ": f"{admin.PROGRAM} --url redis://127.0.0.1:{node.address[1]} "}.items():
             command = re.sub(f"(?<![^ ]){re.escape(text)}", str(real), command)
         status, output = run_in_terminal(["bash", "-ec", command])
         if found := re.search(r"--before \S+", output):
             self.samples["--before 5312:7"] = found[0]
-        for pattern, sample in ((ISO_TIME, "2023-11-14T22:13:20.250Z"), (r"\d+:\d+(?=  )", "5312:7"),
-                                (r"\d+ keys", "20000 keys"), (r"since:[1-9]\d+", "since:1700000000"),
+        for pattern, sample in ((r"\d+ keys", "20000 keys"), ("user default", "user admin"),
                                 (re.escape(os.getcwd()), "/backup")):
             output = re.sub(pattern, sample, output)
         return status, output
 
     def follow(self, steps, machine=None):
         for step in steps:
-            node = self.machines[machine or step.machine]
+            node = self.machines[machine or step.machine or "a"]
             check_step(step, lambda command, node=node: self.execute(node, command))
 
 
@@ -164,8 +163,7 @@ def test_manual(directory):
         node.command.insert(1, str(directory / f"{number}.conf"))
     with cluster as members:
         manual = Manual(members)
-        for machine in "abc":
-            manual.follow(Section(PAGE, "Turn on the history").steps(), machine)
+        manual.follow(Section(PAGE, "Turn on the history").steps())
         client = Connection(members[0])
         for command in ("SET greeting hello", "ACL SETUSER app on >secret ~* +get",
                         "CONFIG SET maxmemory-samples 9"):
@@ -183,8 +181,8 @@ def test_manual(directory):
                 await_fact(lambda saver=saver: saver.ask("BGSAVE").startswith("+"), "BGSAVE")
             await_fact(lambda: all("Saved the snapshot" in node.log() for node in members), "the saves end")
             compact(members[0])
-            manual.follow(Section(PAGE, "Restore to a given time").steps())
-            manual.follow(Section(PAGE, "Undo a FLUSHALL").steps())
+            manual.follow(Section(PAGE, "Restore to a given time").sessions()[-1])
+            manual.follow(Section(PAGE, "Keep the writes after a FLUSHALL").steps())
         check(not manual.samples["--before 5312:7"].endswith(":0"), "the entry has an earlier write")
         stop, place, start = Section(PAGE, "Restore a cluster").sessions()
         for machine in "abc":

@@ -26,7 +26,7 @@ SAMPLE = re.compile("|".join(f"({sample})" for sample in SAMPLE_VALUES))
 QUESTION = b"[y/N] "
 # These report a state that may take a moment to settle, such as a subscription, so they are repeated.
 STATUS_COMMANDS = re.compile(r"RAFT STATUS|INFO raft|INFO replication|INFO cluster|REBALANCE STATUS|CKQUORUM|"
-                             r"hamok status|journalctl|"
+                             r"hamok status|journalctl|RAFT SKIP|"
                              r"CLUSTER INFO|GETSLOTMIGRATIONS|NODES \| grep|PUBLISH news|tail -n 1 data/news")
 
 

@@ -98,7 +98,7 @@ class Site:
         return ["ip", "netns", "exec", machine.name, *machine.system.inside("bash", "-ec", script)]
 
     def with_ssh(self, machine, command):
-        """Like arguments(). A part of the pipeline that begins with ssh runs on that machine, outside of the session."""
+        """Like arguments(). A part of the pipeline that begins with ssh runs on that machine."""
         if not command.startswith("ssh "):
             return self.arguments(machine, command)
         parts = []
@@ -134,10 +134,6 @@ class Site:
 
     def follow(self, page, heading):
         self.run(Section(page, heading).steps())
-
-    def set_up(self):
-        """Gives a, b and c a running cluster of hamok-init, in which "greeting" is "hello"."""
-        self.follow("docs/start/cluster.md", "Set up a cluster with one command")
 
     def expect(self, name, command, output):
         """A step of the test's own, between those of the manual."""

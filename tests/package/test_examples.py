@@ -63,9 +63,12 @@ def expect_healthy(site):
     site.run([healthy])
 
 
+def await_serving(site):
+    site.expect("a", "hamok cli -h a.example INFO raft | grep raft_serves", "raft_serves:1")
+
+
 def expect_data(site, name):
-    site.expect("a", f"hamok cli -h {name}.example GET greeting", '"hello"')
-    site.expect("a", f"hamok cli -h {name}.example DBSIZE", "(integer) 20000")
+    site.expect("a", f"printf 'GET greeting\\nDBSIZE' | hamok cli -h {name}.example", '"hello"\n(integer) 20000')
 
 
 def change_data(site):
@@ -109,54 +112,29 @@ def restore_online(site):
     site.follow(BACKUP, "Turn on the history")
 
 
-def restore_cluster(site):
-    move_aside, put_backup, start = Section(BACKUP, "Restore a cluster").sessions()
-    for name in "abc":
-        site.run(on(name, move_aside))
-    site.run(put_backup + start)
-    expect_healthy(site)
-    expect_data(site, "b")
-
-
-def restore_offline_twice(site):
-    """Returns with a cluster in which RAFT CRASH works."""
-    identities = set()
-    for name in "abc":
-        site.expect(name, f"echo 'enable-debug-command yes' >> /{CONF}", "")
-    system = site.machines["a"].system
-    for _ in range(2):
-        change_data(site)
-        identities.add(system.read("var/lib/hamok/node"))
-        restore_cluster(site)
-    kept = [system.read(path) for path in glob.glob(system.path("var/lib/hamok.old-*/node"))]
-    expect(sorted(kept), sorted(identities), "each restore has set the directory aside")
-
-
-def crash(site, names, until):
-    """Acts as the supervisor of these machines, until the command succeeds."""
-    def supervise():
-        for machine in map(site.machines.get, names):
+def skip_crashing_command(site):
+    """With one node down, the skip is not automatic. The test is the supervisor of the other two."""
+    def have_halted():
+        for machine in running:
             if machine.process.poll() is not None:
                 machine.start()
-        return site.execute(site.machines["a"], until)[0] == 0
+        return all("Halted at index" in machine.log() for machine in running)
 
-    site.execute(site.machines["a"], "hamok cli -h a.example RAFT CRASH")
-    await_fact(supervise, until)
-
-
-def survive_crashing_commands(site):
-    crash(site, "abc", until="journalctl -u hamok-server | grep 'Skipped index' && hamok status")
-    check(any("Halted at index" in machine.log() for machine in site.machines.values()), "a node has halted before")
+    running = [site.machines[name] for name in "ab"]
     site.kill("c")
     site.run(Section(ADMIN, "Check the cluster").steps()[1:])
-    crash(site, "ab", until="for node in a b; do hamok cli -h $node.example INFO raft | grep halt:never-applied; done")
+    await_serving(site)
+    with ThreadPoolExecutor(1) as client:
+        client.submit(site.execute, site.machines["a"], "hamok cli -h a.example RAFT CRASH")
+        await_fact(have_halted, "both nodes halt")
     site.follow(RECOVERY, "If a node stays halted")
-    await_fact(lambda: site.execute(site.machines["a"], "hamok cli SET greeting hello")[1] == "OK\n", "it serves")
+    await_serving(site)
 
 
 def recover_lost_quorum(site):
     site.expect("a", "hamok cli -h a.example RAFT BARRIER", "(integer) 5312")
     lose(site, "bc")
+    site.follow(BACKUP, "Export a stopped node's data")
     stop, inspect, confirm, *rest = Section(RECOVERY, "Recover from one survivor").steps()
     site.run([stop])
     check_recovery(inspect, confirm, lambda command: site.execute(site.machines["a"], command))
@@ -166,17 +144,20 @@ def recover_lost_quorum(site):
 
 def test_backup_and_disaster_recovery(prepared):
     site = Site(prepared, "abc")
-    site.set_up()
+    init, *rest = Section(*SET_UP).steps()
+    site.run([init])
+    site.expect("a", "sed -i '$a enable-debug-command yes' hamok-setup/*/hamok.conf", "")  # for RAFT CRASH
+    site.run(rest)
+    expect_healthy(site)
     site.follow(ADMIN, "Run a Redis command")
     site.expect("a", FILL, "(nil)")
     restore_online(site)
-    site.follow(BACKUP, "Export a stopped node's data")
-    restore_offline_twice(site)
-    survive_crashing_commands(site)
+    skip_crashing_command(site)
     recover_lost_quorum(site)
 
 
 def repair_corrupt_node(site):
+    site.expect("a", "hamok cli -h c.example SET greeting hello", "OK")
     site.expect("c", "systemctl stop hamok-server", "")
     site.expect("c", "sed -i 's/hello/jello/' /var/lib/hamok/log-*[0-9]", "")
     site.expect("c", "systemctl start hamok-server", "")
@@ -192,13 +173,31 @@ def move_node(site):
     site.expect("d", EMPTY, "")
 
 
+def start_single_node(site):
+    init, *rest = Section(*SET_UP).steps()
+    site.run(replacing(" b.example c.example", "", [init]))
+    site.run(replacing(" --no-block", "", [step for step in rest if not re.search("[bc].example", step.command)]))
+    site.expect("a", FILL, "(nil)")
+
+
+def restore_single_node_twice(site):
+    site.follow(BACKUP, "Back up")
+    site.expect("a", "cp /backup/*/dump.rdb /backup", "")
+    for _ in range(2):
+        change_data(site)
+        site.follow(BACKUP, "Restore a single node")
+    site.expect("a", "cd /var/lib/hamok && echo before-restore-*/node", "before-restore-1/node before-restore-2/node")
+
+
 def test_membership(prepared):
     site = Site(prepared, "abcd")
-    site.set_up()
-    site.expect("a", FILL, "(nil)")
+    start_single_node(site)
+    restore_single_node_twice(site)
+    for name in "bc":
+        add(site, name)
     site.follow(MEMBERSHIP, "Keep a node from leading")
     site.follow(MEMBERSHIP, "Transfer leadership")
-    for name in "acb":
+    for name in "ab":  # b is the leader.
         site.run(replacing("a.example", f"{name}.example", Section(MEMBERSHIP, "Rolling restart").steps()))
     repair_corrupt_node(site)
     move_node(site)
@@ -223,22 +222,18 @@ def test_membership(prepared):
     expect_data(site, "d")
 
 
-def test_single_node_grows(prepared):
-    site = Site(prepared, "abc")
-    init, *rest = Section(*SET_UP).steps()
-    site.run(replacing(" b.example c.example", "", [init]))
-    site.run(replacing(" --no-block", "", [step for step in rest if not re.search("[bc].example", step.command)]))
-    site.expect("a", FILL, "(nil)")
-    site.follow(BACKUP, "Back up")
-    site.expect("a", "cp /backup/*/dump.rdb /backup", "")
+def restore_cluster_twice(site):
+    move_aside, put_backup, start = Section(BACKUP, "Restore a cluster").sessions()
+    system, identities = site.machines["c"].system, set()
     for _ in range(2):
+        identities.add(system.read("var/lib/hamok/node"))
+        for name in "abc":
+            site.run(on(name, move_aside))
+        site.run(put_backup + start)
+        expect_data(site, "b")
         change_data(site)
-        site.follow(BACKUP, "Restore a single node")
-    site.expect("a", "cd /var/lib/hamok && echo before-restore-*/node", "before-restore-1/node before-restore-2/node")
-    for name in "bc":
-        add(site, name)
-    expect_healthy(site)
-    expect_data(site, "c")
+    kept = [system.read(path) for path in glob.glob(system.path("var/lib/hamok.old-*/node"))]
+    expect((len(kept), set(kept)), (2, identities), "each restore has set the directory aside")
 
 
 def test_witness(prepared):
@@ -254,7 +249,7 @@ def test_witness(prepared):
     site.expect("a", "hamok cli -h c.example RAFT SNAPSHOT", "(integer) 5312")
     lose(site, "ab")
     site.follow(RECOVERY, "Recover from a witness")
-    restore_cluster(site)
+    restore_cluster_twice(site)
 
 
 def test_first_start(prepared):

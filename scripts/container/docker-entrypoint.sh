@@ -50,7 +50,7 @@ VOLUMES=(
 WRAPPERS='env|nohup|timeout|setsid|stdbuf|nice|ionice|chrt|taskset|numactl|prlimit|setpriv|gosu|su-exec|tini|dumb-init'
 
 NO_CLUSTER="asks for a node of a Redis Cluster (see docs/start/migrate-from-redis-cluster.md)"
-NO_SENTINEL="asks for a Redis Sentinel (see docs/start/sentinel-clients.md)"
+NO_SENTINEL="asks for a Redis Sentinel (see docs/start/client-libraries.md#sentinel-clients)"
 
 defaults=    # directives, which HAMOK_DEFAULTS, the configuration file and the command line override
 config_file= # empty if there is none

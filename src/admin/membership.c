@@ -40,7 +40,7 @@ void membership_open(struct membership *cluster, const struct invocation *invoca
         fail("use --setup or --url", "this command needs every node, but a socket reaches one");
     setup_check_writable(cluster->target.setup);
     look(cluster);
-    const char *by_hand = "use RAFT ADD and RAFT REMOVE: see operate/membership.md in the manual";
+    const char *by_hand = "use RAFT ADD and RAFT REMOVE: see reference/by-hand.md in the manual";
     if (view->shard_count > 1) fail(by_hand, "this command does not cover several shards");
     if (find_contact(view) == NULL) survey_fail(view);
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {

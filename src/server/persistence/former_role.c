@@ -12,8 +12,8 @@
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/source_commands.h"
 
-#define CLUSTER_PAGE "docs/start/cluster-mode.md#move-from-redis-cluster"
-#define REPLICA_PAGE "docs/start/migrate-without-downtime.md#replace-a-replica"
+#define CLUSTER_PAGE "docs/start/migrate-from-redis-cluster.md"
+#define REPLICA_PAGE "docs/reference/replication.md#replace-a-replica"
 
 /* --- a node of a Redis Cluster ---------------------------------------------------------------- */
 

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.no_sanitizers
 with_each_reference = programs.with_reference("debian", "redis_8", "valkey")
 
 READ_ONLY = b"-READONLY You can't write against a read only replica.\r\n"
-CLUSTER_PAGE = "docs/start/cluster-mode.md#move-from-redis-cluster"
+CLUSTER_PAGE = "docs/start/migrate-from-redis-cluster.md"
 CLUSTER_FILE = "nodes-6379.conf"
 
 

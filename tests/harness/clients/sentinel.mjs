@@ -19,7 +19,7 @@ async function connectIoredis() {
     ...(tls && { tls, sentinelTLS: tls, enableTLSForSentinelMode: true }),
   });
   client.on("error", () => {}); // only failed commands count
-  client.on("end", () => client.connect().catch(() => {})); // as docs/start/sentinel-clients.md requires
+  client.on("end", () => client.connect().catch(() => {})); // as docs/start/client-libraries.md#sentinel-clients requires
   return (number) => client.rpush(settings.key, number);
 }
 

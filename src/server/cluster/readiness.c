@@ -146,8 +146,10 @@ struct readiness_report readiness_evaluate(struct server *server) {
         report.checks[i] = (struct readiness_check){checks[i].name, checks[i].passes(server)};
         report.participates &= report.checks[i].passed;
     }
-    report.awaits_restore =
-        storages_restore_state(replica_storages(server->replica))->phase >= RESTORE_INCOMPLETE;
-    report.is_ready = report.participates && !report.is_witness && !report.awaits_restore;
+    const struct storages *storages = replica_storages(server->replica);
+    if (storages_incomplete_error(storages) != NULL)
+        report.awaited_load =
+            storages_restore_state(storages)->phase >= RESTORE_INCOMPLETE ? "restore" : "full_sync";
+    report.is_ready = report.participates && !report.is_witness && report.awaited_load == NULL;
     return report;
 }

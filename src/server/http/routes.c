@@ -42,8 +42,8 @@ static struct checks readiness_checks(const struct route_inputs *inputs) {
     struct checks checks = member_checks(inputs);
     if (inputs->report != NULL && inputs->report->readiness.is_witness)
         add_check(&checks, "data_node", false);
-    else if (inputs->report != NULL && inputs->report->readiness.awaits_restore)
-        add_check(&checks, "restore", false);
+    else if (inputs->report != NULL && inputs->report->readiness.awaited_load != NULL)
+        add_check(&checks, inputs->report->readiness.awaited_load, false);
     return checks;
 }
 

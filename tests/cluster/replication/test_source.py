@@ -217,6 +217,7 @@ def test_truncated_file():
             for command in ("GET k", "RAFT VERIFY"):
                 check(client.ask(command).startswith("-LOADING"), f"{command} while loading")
             await_fact(lambda: "is loading the data" in web.summary(node), "the status page shows the sync")
+            check("[-]full_sync failed" in web.get(node, "/readyz").text, "/readyz fails during the sync")
             node.process.terminate()
             expect(node.process.wait(PATIENCE_SECONDS), 0, "a shutdown while loading")
         done = subprocess.run([build.SERVER, "--export", f"{node.directory}.rdb", "--dir", node.directory],
@@ -229,8 +230,11 @@ def test_truncated_file():
         for command in ("DBSIZE", "BGSAVE", "SYNC"):
             check(client.ask(command).startswith("-LOADING"), f"{command} after the broken sync")
         await_fact(lambda: "has deleted the data" in web.summary(node), "the status page shows the loss")
+        await_fact(lambda: web.get(node, "/member").status == 200, "the node participates")
+        check("[-]full_sync failed" in web.get(node, "/readyz").text, "/readyz fails after the broken sync")
         check("FORCE" in client.ask("REPLICAOF NO ONE"), "the form that Sentinel sends is refused")
         expect([client.ask("REPLICAOF NO ONE FORCE"), client.ask("DBSIZE")], ["+OK", 0], "the partial data is dropped")
+        await_fact(lambda: web.get(node, "/readyz").status == 200, "/readyz passes again")
 
 
 def first_write(node):

@@ -43,6 +43,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct finding obstacle;
     if (view_leader(&view, 0) != NULL)
         restore_find_obstacle(&view, view_leader(&view, 0), bytes_of(data, size), &obstacle);
+    restore_risks_data(bytes_of(data, size), bytes_of(data, size));
     restore_next_step(bytes_of(data, size), 7);
     restore_file_kind("dump.rdb", bytes_of(data, size));
     CHECK(restore_find_flush(bytes_of(data, size)).text.size <= size);

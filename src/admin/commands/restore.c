@@ -36,12 +36,13 @@ static struct {
     struct view view;     /* at the start */
     const char *folder;   /* for safety backups, and the copy of an input that is no file */
     struct dump_rules rules;
-    const char *present;              /* the cluster's users and feeds, for dump_describe() */
-    bool has_modules, is_plain_redis; /* the cluster, and the file */
+    const char *present; /* the cluster's users and feeds, for dump_describe() */
+    struct bytes facts;  /* of the file, from dump_check() */
+    bool has_modules;
     struct address leader;
     struct connection *connection;
     int64_t id;         /* of the last BEGIN, or 0 */
-    const char *info;   /* the leader's last INFO persistence */
+    const char *info;   /* the leader's last INFO */
     const char *error;  /* why the last attempt has ended */
     const char *safety; /* the last safety backup of this run, or NULL */
     const char *next;   /* the way out of the present state */
@@ -106,7 +107,7 @@ static const redisReply *call(const char *const *words) {
 }
 
 static bool read_info(void) {
-    const redisReply *reply = call(WORDS("INFO", "persistence"));
+    const redisReply *reply = call(WORDS("INFO", "persistence", "memory", "raft"));
     if (reply != NULL) restore.info = formatted("%.*s", (int)reply->len, reply->str);
     return reply != NULL;
 }
@@ -190,6 +191,16 @@ static bool take_safety_backup(void) {
          "the safety backup has failed, so nothing was changed");
 }
 
+/* This follows the safety backup, which can leave the leader with less free memory. */
+static bool check_way_back(void) {
+    if (!read_info()) return false;
+    if (!restore_risks_data(bytes_of_text(restore.info), restore.facts)) return true;
+    call(WORDS("RAFT", "RESTORE", "CANCEL"));
+    fail("give the nodes more memory, or delete some keys, which the safety backup still has",
+         "a node's memory is so full that the present data may not fit again if the restore fails, "
+         "so nothing was changed");
+}
+
 static void send_piece(int fd, const char *path, int64_t offset, size_t size) {
     static char data[PIECE_BYTES];
     ssize_t got = pread(fd, data, size, offset);
@@ -232,7 +243,7 @@ static bool attempt(int fd, const char *path, int64_t size) {
         set_way_out(formatted("the data is unchanged, and writes resume. To restore, run: "
                               "hamok restore %s",
                               path));
-        if (!take_safety_backup()) return false;
+        if (!take_safety_backup() || !check_way_back()) return false;
     }
     note_deleted_data(path);
     return send_pieces(fd, path, size);
@@ -371,9 +382,8 @@ static void check_and_ask(const struct invocation *invocation, const struct node
     if (output == NULL)
         fail("remove the cause above, or choose another file",
              "the file cannot be restored, and nothing was changed");
-    struct bytes facts = bytes_of_text(output);
+    struct bytes facts = restore.facts = bytes_of_text(output);
     check_cluster(leader, facts);
-    restore.is_plain_redis = text_is(text_field(facts, "plain_redis"), "yes");
     dump_describe(path, facts, restore.present);
     for (size_t i = 0; i < restore.view.node_count; i++)
         if (restore.view.nodes[i].answer == NULL)
@@ -415,7 +425,7 @@ static int run(const struct invocation *invocation) {
     if (file == NULL) needless_copy = path;
     progress("The restore is complete.");
     if (restore.safety != NULL) progress("To undo it, run: hamok restore %s", restore.safety);
-    if (restore.has_modules && restore.is_plain_redis) {
+    if (restore.has_modules && text_is(text_field(restore.facts, "plain_redis"), "yes")) {
         progress("Warning: the file has no module data, but this cluster's modules are on. Some "
                  "programs, "
                  "such as Dapr, change their storage format when they find JSON.");

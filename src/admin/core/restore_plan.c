@@ -78,6 +78,16 @@ bool restore_find_obstacle(const struct view *view, const struct node *leader, s
     return false;
 }
 
+/* A load ends when a member is exhausted, which is 6 MB and 1/96 of its memory beyond full. The
+ * pieces in flight need a part of that. */
+bool restore_risks_data(struct bytes info, struct bytes facts) {
+    enum { EXCESS_BYTES = 2 << 20, EXCESS_SHARE = 128 };
+    struct bytes headroom = text_field(info, "raft_memory_headroom_bytes");
+    int64_t excess_max = EXCESS_BYTES + size_field(info, "raft_memory_limit_bytes") / EXCESS_SHARE;
+    return text_skip(&headroom, "-") && text_number(headroom) > excess_max &&
+           size_field(facts, "memory_bytes") > size_field(info, "used_memory") / 2;
+}
+
 enum restore_step restore_next_step(struct bytes info, int64_t id) {
     struct bytes result = text_field(info, "restore_result");
     int64_t latest = text_number(text_field(info, "restore_id"));

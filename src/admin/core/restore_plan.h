@@ -13,6 +13,10 @@ static inline long long megabytes(int64_t bytes) {
 bool restore_find_obstacle(const struct view *view, const struct node *leader, struct bytes facts,
                            struct finding *obstacle);
 
+/* Whether the cluster may lack the memory both for the file and for its present data. Scripts and
+ * overwrites can fill a node further than a load can. `info` is the leader's. */
+bool restore_risks_data(struct bytes info, struct bytes facts);
+
 enum restore_step {
     RESTORE_STEP_BEGIN,
     RESTORE_STEP_WAIT,

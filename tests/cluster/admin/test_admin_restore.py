@@ -16,7 +16,7 @@ from harness import build, nodes, rdb, scope, web
 from harness.admin import PROGRAM, Admin, SetUp
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.memory_limits import limited
+from harness.memory_limits import exhaust, fill, limited
 from harness.nodes import RedisServer
 from harness.waits import await_fact
 
@@ -220,6 +220,22 @@ def test_oversized_file(megabytes, text):
         node.do("SET", "old", 1)
         expect_run(Admin.of([node]).run("restore", path, "--yes"), 1, text)
         expect([node.do("KEYS", "*"), node.do("INCR", "old")], [["old"], 2], "the data")
+
+
+@pytest.mark.no_sanitizers
+@pytest.mark.no_emulator
+def test_data_that_could_not_be_put_back(dump):
+    """Scripts fill a node further than a restore can."""
+    with limited("rlimit", [64]) as (node,):
+        admin, client, value = Admin.of([node]), Connection(node), os.urandom(10000)
+        fill(client, lambda number: ["SET", number, value], 20)
+        exhaust(client, "list")
+        keys = client.ask("DBSIZE")
+        client.ask("SAVE")
+        expect_run(admin.run("restore", os.path.join(node.directory, "dump.rdb"), "--yes"), 1, "may not fit again")
+        expect([client.ask("DBSIZE"), client.info("restore_state")], [keys, "none"], "the data")
+        expect_run(admin.run("restore", dump, "--yes"), 0)
+        expect(client.ask("DBSIZE"), KEYS, "the data of a small file")
 
 
 def test_history(node):

@@ -50,6 +50,29 @@ Test(restore_plan, refuses_only_what_cannot_work) {
     }
 }
 
+/* The leader uses 800 bytes, and the smallest member has 128 MB. */
+static const struct {
+    const char *headroom, *facts;
+    bool is_risky;
+} risk_cases[] = {
+    {"-3145729", "memory_bytes: 401", true},  {"-3145729", "memory_bytes: 400", false},
+    {"-3145728", "memory_bytes: 900", false}, {"3145729", "memory_bytes: 900", false},
+    {"", "memory_bytes: 900", false},
+};
+
+Test(restore_plan, keeps_data_that_may_not_fit_again) {
+    for (size_t i = 0; i < COUNT_OF(risk_cases); i++) {
+        struct buffer info = {0};
+        buffer_append_format(&info,
+                             "used_memory:800\nraft_memory_limit_bytes:134217728\n"
+                             "raft_memory_headroom_bytes:%s\n",
+                             risk_cases[i].headroom);
+        cr_expect_eq(restore_risks_data(buffer_bytes(&info), bytes_of_text(risk_cases[i].facts)),
+                     risk_cases[i].is_risky, "case %zu", i);
+        buffer_clear(&info);
+    }
+}
+
 /* The leader's latest restore has the ID 7. */
 static const struct {
     const char *result;

@@ -160,10 +160,16 @@ struct view survey(const struct target *target) {
     return run(target, false);
 }
 
+/* A single node whose files were deleted still serves reads, from the only copy of the data. */
+static bool serves_reads(const struct view *view, const struct node *node) {
+    return node->serves || (view->node_count == 1 && text_contains(node->trouble, "were deleted"));
+}
+
 struct address survey_data_node(const struct target *target, bool must_serve) {
     struct view view = run(target, true);
     const struct node *node = view_data_node(&view);
-    if (node == NULL || (must_serve && node->answer != NULL && !node->serves)) survey_fail(&view);
+    if (node == NULL || (must_serve && node->answer != NULL && !serves_reads(&view, node)))
+        survey_fail(&view);
     struct address address = node->answer != NULL ? node->answer->address : node->address;
     view_clear(&view);
     return address;

@@ -9,7 +9,7 @@
 struct view survey(const struct target *target);
 
 /* The address of a data node, without waiting for the other nodes once one serves. If none has
- * answered, or with `must_serve` none serves, the program fails with the reason. */
+ * answered, or with `must_serve` none serves reads, the program fails with the reason. */
 struct address survey_data_node(const struct target *target, bool must_serve);
 
 /* Ends the program with the worst finding of `hamok status`, and its advice. */

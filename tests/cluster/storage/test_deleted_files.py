@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from harness import build, nodes, web
+from harness.admin import Admin
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact
@@ -110,6 +111,18 @@ def test_shutdown_waits_for_a_slow_save(tmp_path, monkeypatch):
         (tmp_path / "disk.hung").unlink()
         expect(node.process.wait(PATIENCE_SECONDS), 1, "the exit status")
         expect_in_dump(os.path.join(node.directory, "dump.rdb"), "1")
+
+
+def test_hamok_backup():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
+        admin = Admin.of([node])
+        expect(node.do("SET", "a", "1"), "+OK", "SET")
+        delete(node)
+        await_notice(node)
+        done = admin.run("backup", "copies")
+        expect(done.returncode, 0, done.stderr)
+    (path,) = pathlib.Path(admin.directory).glob("copies/*/dump.rdb")
+    expect_in_dump(path, "1")
 
 
 def test_the_directory_itself_is_deleted(directory):

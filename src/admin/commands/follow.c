@@ -250,6 +250,8 @@ static int run(const struct invocation *invocation) {
         progress("Note: %s has no configuration file. After a restart, repeat this command",
                  without_file->name);
     start(invocation, move, discards);
+    /* Without a Raft log, only a replicaof line makes it follow after a restart. */
+    if (move->view.nodes[0].is_memory_only) rewrite_all(move->target, &move->view, NULL);
     progress("Copying the data of %s", remote_name(&move->redis));
     if (move_await_copy(move, 0) == COPY_NONE)
         fail("name Redis by an address that no node has", "the cluster does not follow %s",

@@ -48,10 +48,10 @@ def run(admin, status, text, *words, **environment):
     return output
 
 
-def start_node():
+def start_node(text=""):
     """A single node with a configuration file, at `path`."""
     path = pathlib.Path(scope.directory(), "hamok.conf")
-    path.write_text("")
+    path.write_text(text)
     node = nodes.Node(build.SERVER, nodes.free_port([]), str(path.parent / "data"), [])
     node.command.insert(1, str(path))
     node.path = path
@@ -104,6 +104,27 @@ def test_single_node():
     redis.start()
     check(ask(redis.__enter__(), "SET n 0").startswith("-NOREPLICAS"), "the fence survives a restart")
     run(admin, 1, "min-replicas-to-write 1", "follow", url(redis), "--yes")
+
+
+@pytest.mark.parametrize("save", ['""', "3600 1"])
+def test_memory_only_node_restarts(save):
+    node, redis = start_node(f"raft-log no\nsave {save}\n"), start_redis()
+    admin = Admin.of([node])
+
+    def restart():
+        node.process.terminate()
+        node.process.wait()
+        node.start()
+        await_fact(node.has_logged_ready, "the node has started")
+
+    ask(redis, "SET key 1")
+    run(admin, 0, "has all data", "follow", url(redis))
+    restart()
+    ask(redis, "INCR key")
+    run(admin, 0, "Stopping the writes", "cut-over")
+    expect(node.do("INCR", "key"), 3, "the data of Redis")
+    restart()
+    expect(node.do("ROLE")[0], "master", "the role after the cut-over")
 
 
 def test_refusals():

@@ -162,6 +162,8 @@ static void add(const struct job *job) {
     /* A rewrite now would add a line "user default", which overrides later edits of requirepass. */
     if (!job->is_default || !request_has(&job->target, view_data_node(view), "requirepass"))
         rewrite_all(&job->target, view, NULL);
+    else if (view->nodes[0].is_memory_only)
+        progress("Warning: with raft-log no, a restart before --finish removes the new password.");
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
         if (node->is_witness && shares_old_login(job, node))
             progress(

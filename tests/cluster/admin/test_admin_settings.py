@@ -167,6 +167,15 @@ def test_requirepass_with_a_witness(is_killed):
     expect([accepted(node, "default", "hidden-0", old, new) for node in members], [[new]] * 3, "with the old files")
 
 
+@pytest.mark.parametrize("has_log", ["yes", "no"])
+def test_added_password_and_a_restart(has_log):
+    members = with_files(1, lines=[f"raft-log {has_log}", "requirepass old"]).nodes
+    start(members)
+    output = succeed(Admin.of(members, REDISCLI_AUTH="old"), "password", "default", "--stdin", stdin="new")
+    start(members)
+    expect("a restart before --finish" in output, accepted(members[0], "default", "new") == [], "the warning")
+
+
 def test_first_password_and_users_of_a_witness():
     cluster = nodes.Cluster(build.SERVER, 3, witnesses=1)
     for node in cluster.nodes:

@@ -1,19 +1,12 @@
 /* region.c: twice the room is reserved, and what lies around the aligned part is given back. */
 #include "base/region.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/mman.h>
 
 #include "base/check.h"
 #include "base/memory.h"
 
 enum { PAGE = 4096 };
-
-__attribute__((noreturn, cold)) static void region_exhausted(const char *what, uint64_t size) {
-    fprintf(stderr, "hamok: no %s for %llu bytes\n", what, (unsigned long long)size);
-    abort();
-}
 
 void *region_reserve(void) {
     int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE;
@@ -35,12 +28,12 @@ void region_open(void *region, uint64_t size) {
     CHECK(size > 0 && size <= REGION_ALIGNMENT && size % PAGE == 0);
     if (mprotect(region, size, PROT_READ | PROT_WRITE) == 0) return;
     if (!memory_reclaim() || mprotect(region, size, PROT_READ | PROT_WRITE) != 0)
-        region_exhausted("memory", size);
+        memory_exhausted(size);
 }
 
 void *region_create(uint64_t size) {
     void *region = region_reserve();
-    if (region == NULL) region_exhausted("address space", 2 * REGION_ALIGNMENT);
+    if (region == NULL) memory_exhausted(2 * REGION_ALIGNMENT);
     region_open(region, size);
     return region;
 }

@@ -314,7 +314,9 @@ static bool fill_heap(struct engine *engine, const struct engine_program *progra
     return is_loaded;
 }
 
-static const struct image *keep_image(struct engine *engine, struct bytes name) {
+static const struct image *keep_image(struct engine *engine, struct bytes name,
+                                      struct growth_watch *watch) {
+    if (watch != NULL) growth_watch_expect(watch, engine->heap->top - BASE_TOP);
     struct image *image =
         image_create(engine->heap, BASE_TOP, (engine->heap->top + 63) & ~63ull, engine->base);
     images_add(engine->images, name, image);
@@ -322,18 +324,18 @@ static const struct image *keep_image(struct engine *engine, struct bytes name) 
 }
 
 static const struct image *image_of(struct engine *engine, const struct engine_program *program,
-                                    struct reply *reply) {
+                                    struct growth_watch *watch, struct reply *reply) {
     const struct image *image = images_find(engine->images, program->name);
     if (LIKELY(image != NULL)) return image;
-    if (fill_heap(engine, program, (struct engine_room){0}, reply))
-        image = keep_image(engine, program->name);
+    if (fill_heap(engine, program, (struct engine_room){.watch = watch}, reply))
+        image = keep_image(engine, program->name, watch);
     release_memory(engine);
     return image;
 }
 
 bool engine_compile(struct engine *engine, const struct engine_program *program,
                     struct reply *reply) {
-    return image_of(engine, program, reply) != NULL;
+    return image_of(engine, program, NULL, reply) != NULL;
 }
 
 bool engine_load(struct engine *engine, const struct engine_program *program,
@@ -344,7 +346,7 @@ bool engine_load(struct engine *engine, const struct engine_program *program,
     if (listener != NULL)
         listener->heap_bytes = engine->heap->top;
     else if (is_loaded && images_find(engine->images, program->name) == NULL)
-        (void)keep_image(engine, program->name);
+        (void)keep_image(engine, program->name, room.watch);
     release_memory(engine);
     return is_loaded;
 }
@@ -486,7 +488,7 @@ static void reply_stopped(const struct engine *engine, enum engine_outcome outco
 }
 
 void engine_run(struct engine *engine, struct engine_run *run) {
-    const struct image *image = image_of(engine, &run->program, run->reply);
+    const struct image *image = image_of(engine, &run->program, run->host->room.watch, run->reply);
     if (image == NULL) {
         run->outcome = ENGINE_FAILED;
         run->budget_left = run->budget;

@@ -10,6 +10,14 @@
 #include "storages/core/rdb/rdb_dump.h"
 #include "storages/core/scripts/scripts.h"
 
+/* runner_with_functions(), but the driver learns of the memory that the libraries take. */
+static struct runner *runner_for(const struct command_call *call) {
+    struct runner *runner = runner_of(call->storages);
+    functions_follow(&runner->functions, runner->engine, &storages_meter(call->storages)->watch,
+                     storages_libraries(call->storages));
+    return runner;
+}
+
 /* --- FCALL --------------------------------------------------------------------------------------
  */
 
@@ -44,7 +52,7 @@ static bool lacks_room(const struct command_call *call, const struct function *f
 }
 
 static void run_fcall(struct command_call *call) {
-    struct runner *runner = runner_with_functions(call->storages);
+    struct runner *runner = runner_for(call);
     const struct function *function = functions_find(&runner->functions, call->args[1]);
     uint32_t key_count;
     if (function == NULL) {
@@ -126,7 +134,7 @@ static void note_need_of_valkey(struct command_call *call) {
 
 /* False after an error reply; then nothing has changed. */
 static bool load_library(struct command_call *call, struct bytes name, struct bytes text) {
-    struct runner *runner = runner_with_functions(call->storages);
+    struct runner *runner = runner_for(call);
     struct buffer found = {0};
     if (!functions_admit(runner->engine, caller_room(call->storages), &runner->functions, name,
                          text, &found, call->reply))
@@ -165,7 +173,7 @@ static void run_load(struct command_call *call) {
 }
 
 static void run_delete(struct command_call *call) {
-    struct runner *runner = runner_with_functions(call->storages);
+    struct runner *runner = runner_for(call);
     if (!storages_remove_library(call->storages, call->args[2])) {
         reply_error(call->reply, "ERR Library not found");
         return;
@@ -288,7 +296,7 @@ static void run_restore(struct command_call *call) {
         reply_error(call->reply, REPLY_PAYLOAD_VERSION);
         return;
     }
-    struct runner *runner = runner_with_functions(call->storages);
+    struct runner *runner = runner_for(call);
     struct restoring restoring = {
         .storages = call->storages, .engine = runner->engine, .replaces = policy == REPLACE};
     restoring.room_bytes = allowance_room(call) / 4; /* each text is held four times meanwhile */
@@ -296,7 +304,8 @@ static void run_restore(struct command_call *call) {
     for (uint32_t i = 0; policy != FLUSH && i < libraries_count(present); i++)
         libraries_put(&restoring.all, library_name(libraries_at(present, i)),
                       library_text(libraries_at(present, i)));
-    functions_follow(&restoring.functions, runner->engine, &restoring.all);
+    functions_follow(&restoring.functions, runner->engine, &storages_meter(call->storages)->watch,
+                     &restoring.all);
     if (restore_all(&restoring, dump, call->reply)) {
         emit_restore(call, dump, policies[policy]);
         if (functions_need_valkey(&restoring.functions, &restoring.restored))
@@ -381,7 +390,7 @@ static bool read_list_options(struct command_call *call, struct bytes *pattern, 
 }
 
 static void run_list(struct command_call *call) {
-    const struct functions *functions = &runner_with_functions(call->storages)->functions;
+    const struct functions *functions = &runner_for(call)->functions;
     const struct libraries *libraries = storages_libraries(call->storages);
     struct bytes pattern = {0};
     bool with_code = false;

@@ -204,7 +204,7 @@ void functions_note_change(struct functions *functions, const struct libraries *
 }
 
 void functions_follow(struct functions *functions, struct engine *engine,
-                      const struct libraries *libraries) {
+                      struct growth_watch *watch, const struct libraries *libraries) {
     if (LIKELY(functions->changes == libraries->changes)) return;
     functions_clear(functions);
     /* While a library did not load, another may have taken the name of one of its functions. */
@@ -216,8 +216,8 @@ void functions_follow(struct functions *functions, struct engine *engine,
         struct buffer found = {0};
         struct reply nowhere = {.protocol = 2};
         /* It may fail, on every node alike: only the engine's configuration limits it. */
-        if (functions_admit(engine, (struct engine_room){0}, rivals, library_name(library),
-                            library_text(library), &found, &nowhere))
+        if (functions_admit(engine, (struct engine_room){.watch = watch}, rivals,
+                            library_name(library), library_text(library), &found, &nowhere))
             functions_add(functions, library_name(library), &found);
     }
     functions->changes = libraries->changes;

@@ -61,9 +61,9 @@ void functions_remove(struct functions *functions, struct bytes library);
 /* After the same change to both. If a library has no functions, it may load now, so the next
  * functions_follow() starts again. */
 void functions_note_change(struct functions *functions, const struct libraries *libraries);
-/* Finds all anew, if the libraries have changed without its knowledge. */
+/* Finds all anew, if the libraries have changed without its knowledge. `watch` may be NULL. */
 void functions_follow(struct functions *functions, struct engine *engine,
-                      const struct libraries *libraries);
+                      struct growth_watch *watch, const struct libraries *libraries);
 
 /* Loads the libraries of a file as FUNCTION LOAD would on an empty node, and keeps nothing. After
  * an error, `complaint` is a printable line that names the library; ERROR_FULL means that the node

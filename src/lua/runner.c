@@ -49,7 +49,7 @@ struct runner *runner_of(struct storages *storages) {
 
 struct runner *runner_with_functions(struct storages *storages) {
     struct runner *runner = runner_of(storages);
-    functions_follow(&runner->functions, runner->engine, storages_libraries(storages));
+    functions_follow(&runner->functions, runner->engine, NULL, storages_libraries(storages));
     return runner;
 }
 

@@ -68,7 +68,7 @@ PURE_FUNCTIONS_OF = {
     # What the processor can do: the sum is the same either way.
     "base/crc64.c": {"__cpu_model", "getauxval"},
     "base/mapping.c": set("mmap mmap64 mremap munmap".split()),
-    "base/region.c": set("abort fprintf fwrite stderr mmap mmap64 munmap mprotect madvise".split()),
+    "base/region.c": set("mmap mmap64 munmap mprotect madvise".split()),
     "src/replica/memory/control.c": {"__udivti3"},  # the compiler's division of 128-bit integers
     # Their order is total: no two sources compare as equal, nor two keys. sort.h asks for that.
     "base/sort.c": {"qsort"},

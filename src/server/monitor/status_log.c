@@ -228,7 +228,7 @@ void status_log_memory(struct status_log *logged, const struct server *server) {
     enum { QUIET_US = 10 * 1000 * 1000 };
     if (replica_state(server->replica) == REPLICA_RECOVERING ||
         replica_is_unloaded(server->replica))
-        process_memory_warn_of_loading(server, &logged->has_loaded_to_reserve);
+        process_memory_warn_of_loading(server, 0, &logged->has_loaded_to_reserve);
     else
         logged->has_loaded_to_reserve = false;
     enum memory_condition condition = server_memory_condition(server);

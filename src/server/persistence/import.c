@@ -155,7 +155,7 @@ static bool fail_to_read(struct import *import, const char *path) {
 
 static void tell_progress(struct import *import, const char *doing) {
     process_memory_measure(import->server);
-    process_memory_warn_of_loading(import->server, &import->has_warned_of_memory);
+    process_memory_warn_of_loading(import->server, 0, &import->has_warned_of_memory);
     uint64_t now_us = clock_us();
     if (now_us - import->told_us < progress_every_us) return;
     import->told_us = now_us;

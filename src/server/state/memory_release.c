@@ -443,6 +443,8 @@ void server_make_room(void *driver, uint64_t bytes) {
     if (server->last_look.announced_bytes < room / UNMEASURED_SHARE) return;
     process_memory_measure(server);
     release_memory(server, IN_COMMAND, rounded);
+    if (storages_meter(storages_of(server))->limit.process_bytes > server->process_memory)
+        process_memory_warn_of_loading(server, rounded, &server->last_look.has_warned_of_log);
 }
 
 /* The apply waits, because the next command may need the memory that defragmenting gains. A node

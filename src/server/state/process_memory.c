@@ -333,9 +333,9 @@ enum memory_condition server_memory_condition(const struct server *server) {
 }
 
 /* The line has to reach the file before the kernel ends the process. */
-void process_memory_warn_of_loading(const struct server *server, bool *has_warned) {
-    if (*has_warned || memory_state_of(server->process_memory, server->free_memory) == MEMORY_OPEN)
-        return;
+void process_memory_warn_of_loading(const struct server *server, uint64_t bytes, bool *has_warned) {
+    int64_t free_bytes = server->free_memory - (int64_t)bytes;
+    if (*has_warned || memory_state_of(server->process_memory, free_bytes) == MEMORY_OPEN) return;
     *has_warned = true;
     log_line(&server->log, LOG_LEVEL_WARNING,
              "Loading has used nearly all of this node's %llu MB. If the node ends now, start it "

@@ -68,8 +68,9 @@ enum memory_condition {
 };
 enum memory_condition server_memory_condition(const struct server *server);
 const char *memory_condition_name(enum memory_condition condition);
-/* After a measurement while data are loaded or imported: logs once that they reach the reserve. */
-void process_memory_warn_of_loading(const struct server *server, bool *has_warned);
+/* After a measurement while data are loaded or imported, and before `bytes` more are allocated:
+ * logs once that they reach the reserve. */
+void process_memory_warn_of_loading(const struct server *server, uint64_t bytes, bool *has_warned);
 
 struct memory_sample process_memory_sample(const struct server *server);
 /* Runs memory_control_step(), and carries out its actions. Call it outside the replica's work. */

@@ -161,6 +161,7 @@ struct last_look {
     uint64_t checked_us, checked_index; /* when the kernel's figure was last compared with it */
     int64_t settled_bytes; /* free memory plus the allocator's pages, with no page being returned */
     uint64_t settled_us;
+    bool has_warned_of_log; /* that its entries need more memory than this node has */
 };
 
 struct server {

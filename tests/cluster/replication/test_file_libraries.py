@@ -10,7 +10,7 @@ from harness import build, nodes, scope
 from harness.admin import Admin
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.memory_limits import fill, limited, prefix, restart
+from harness.memory_limits import fill, limited, pipeline, prefix, restart
 from harness.nodes import RedisServer
 from harness.replicas import await_log
 from harness.waits import PATIENCE_SECONDS, await_fact
@@ -191,3 +191,27 @@ def test_a_full_node_with_a_large_library():
         client = Connection(node)
         check_named(client.ask("FCALL count 0"), "-OOM")
         expect([restore(client, data), client.ask("DBSIZE"), client.ask("FCALL one 0")], ["+OK", keys, 1], "its backup")
+
+
+@pytest.mark.no_sanitizers
+@pytest.mark.parametrize("megabytes, has_snapshot", [(120, False), (120, True), (50, True)],
+                         ids=["load", "call", "image"])
+def test_a_node_is_too_small_for_its_log(megabytes, has_snapshot):
+    """Every node must get the same result, so this one ends as it does with too many keys."""
+    with nodes.Cluster(build.SERVER, 1, ["--memory-limit", "512mb"]) as (node,):
+        node.do("FUNCTION", "LOAD", holding(megabytes))
+        if has_snapshot:
+            node.do("RAFT", "SNAPSHOT")
+        commands = [["MULTI"], ["INCR", "calls"], ["FCALL", "count", 0], ["EXEC"]]
+        expect(pipeline(Connection(node), commands)[-1], [1, 16 * megabytes], "a logged call")
+        large = node.command
+        node.kill()
+        node.command = [*prefix("rlimit", 96), *large[:-2]]
+        node.start()
+        await_fact(lambda: node.process.poll() is not None, "the small node ends")
+        for text in ("96 MB. If the node ends now, start it with more memory", "out of memory"):
+            check(text in node.log(), f"its log has: {text}")
+        node.command = large
+        node.start()
+        nodes.wait_until_served([node])
+        expect(node.do("GET", "calls"), "1", "the data with more memory")

@@ -126,3 +126,8 @@ bool replica_verified(const struct replica *replica, uint32_t node, uint64_t ind
                       uint64_t *digest) {
     return compare_told(&replica->digests.verified, node, index, digest);
 }
+
+bool replica_verify_is_over(const struct replica *replica, uint64_t index) {
+    return replica->applied_index >= index &&
+           (replica->digests.verify_phase == VERIFY_NONE || replica->digests.verify_index != index);
+}

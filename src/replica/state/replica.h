@@ -693,6 +693,8 @@ void replica_verify_done(struct replica *replica, enum error error, uint64_t dig
 /* What `node` has told of its state at the entry VERIFY with this index; false: nothing yet. */
 bool replica_verified(const struct replica *replica, uint32_t node, uint64_t index,
                       uint64_t *digest);
+/* Whether this node has passed that entry, and does not compute its digest any more. */
+bool replica_verify_is_over(const struct replica *replica, uint64_t index);
 
 /* --- looking at it -------------------------------------------------------------------------- */
 

@@ -646,12 +646,15 @@ static bool poll_verify(struct task *task, struct command_call *call) {
     bool answered = operation_task_answered(&verify->base, &answer);
     bool refused = answered && answer.refusal != RAFT_REFUSED_NONE;
     struct digest_verdict verdict = {0};
+    uint32_t missed = 0; /* this node, if its digest will never come */
     if (answered && !refused) {
         struct page page;
         open_page(server, &page);
         judge(&page, answer.index, &verdict);
+        if (replica_verify_is_over(server->replica, answer.index))
+            missed = verdict.silent & 1u << server->identity.id;
     }
-    bool is_whole = answered && !refused && verdict.silent == 0;
+    bool is_whole = answered && !refused && verdict.silent == missed;
     const char *trouble = find_trouble(server);
     bool is_over = call->waited_us >= verify->timeout_us;
     if (!is_whole && !refused && verdict.differ == 0 && trouble == NULL && !is_over) return false;
@@ -664,7 +667,9 @@ static bool poll_verify(struct task *task, struct command_call *call) {
     else if (!answered)
         reply_error(call->reply, "CLUSTERDOWN no leader answered in time");
     else if (2 * __builtin_popcount(verdict.agree) <= __builtin_popcount(verdict.voters))
-        reply_error(call->reply, "CLUSTERDOWN too few nodes told their state in time");
+        reply_error(call->reply, missed == 0 ? "CLUSTERDOWN too few nodes told their state in time"
+                                             : "TRYAGAIN this node was busy with a snapshot or "
+                                               "another RAFT VERIFY, or lacked memory");
     else
         reply_verdict(call->reply, answer.index, &verdict);
     return true;

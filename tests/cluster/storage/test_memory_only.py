@@ -492,3 +492,20 @@ def test_full_node(kind):
         expect(client.ask("SAVE"), "+OK", "SAVE needs no copy")
         memory_limits.restart([node])
         check(node.do("DBSIZE") >= keys, "nor does the start")
+
+
+@pytest.mark.parametrize("arguments", [MEMORY, []], ids=["memory_only", "durable"])
+def test_verify_during_a_save(directory, arguments):
+    """A save starts again for one RAFT VERIFY, but not for the next, which must not wait for its timeout."""
+    _, client = serve(directory, *arguments, *DEBUG)
+    client.ask("DEBUG POPULATE 30000")
+
+    def is_refused():
+        client.ask("BGSAVE")
+        replies = [client.do("RAFT", "VERIFY", 2000 * PATIENCE_SECONDS) for _ in range(2)]
+        errors = [reply for reply in replies if reply[0] != "index"]
+        check(all(error.startswith("-TRYAGAIN") for error in errors), errors)
+        return errors
+    await_fact(is_refused, "RAFT VERIFY meets a save that has started again")
+    await_fact(lambda: client.info("rdb_bgsave_in_progress") == "0", "the save ends")
+    expect([client.info("rdb_last_bgsave_status"), client.ask("RAFT VERIFY")[0]], ["ok", "index"], "afterwards")

@@ -72,10 +72,17 @@ static bool find_number(const struct rdb_reader *reader, const char *prefix, con
     return is_found;
 }
 
+/* Without a log, each start takes its settings from its configuration alone, as in Redis. But the
+ * import of a file chooses these two, and must not change them at a restart. */
+static bool is_kept_without_log(struct bytes name) {
+    return bytes_equal(name, BYTES("enabled-modules")) ||
+           bytes_equal(name, BYTES("redis-compatibility"));
+}
+
 /* A backup omits a setting that has the value in `omitted`. In the backup of an older version that
  * was also the default, so today's default applies instead. */
 static void take_settings(struct bootstrap_plan *own, const struct rdb_reader *reader,
-                          const struct storages_settings *omitted) {
+                          const struct storages_settings *omitted, bool is_memory_only) {
     int64_t level;
     bool is_current = find_number(reader, RDB_AUX_LEVEL, "", &level) && level >= LEVEL_OF_PARITY;
     for (uint32_t i = 0; settings_name(i) != NULL; i++) {
@@ -83,6 +90,7 @@ static void take_settings(struct bootstrap_plan *own, const struct rdb_reader *r
         struct planned_setting setting = {.source = SETTING_FROM_BACKUP,
                                           .value = settings_value(omitted, i)};
         if (own->settings[config_find(name)].source == SETTING_FROM_FILE) continue;
+        if (is_memory_only && !is_kept_without_log(name)) continue;
         if (find_number(reader, RDB_AUX_SETTING, settings_name(i), &setting.value) || is_current)
             (void)bootstrap_plan_set(own, name, setting);
     }
@@ -93,9 +101,9 @@ bool bootstrap_take_backup(struct server *server, const struct rdb_reader *reade
     struct bootstrap_plan *own = &server->bootstrap->own;
     struct bytes users;
     if (CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL) < LEVEL_OF_PARITY) return true;
-    /* As in Redis, each start takes its settings and users from its configuration alone. */
-    if (config_is_memory_only(&server->config)) return true;
-    take_settings(own, reader, storages_settings(storages));
+    bool is_memory_only = config_is_memory_only(&server->config);
+    take_settings(own, reader, storages_settings(storages), is_memory_only);
+    if (is_memory_only) return true; /* As in Redis, its users come from its configuration. */
     own->restores_users = rdb_reader_find_pair(reader, BYTES(RDB_AUX_USERS), &users);
     if (own->restores_users && !storages_restore_users(storages, users)) return false;
     int64_t level, modules;

@@ -509,3 +509,17 @@ def test_verify_during_a_save(directory, arguments):
     await_fact(is_refused, "RAFT VERIFY meets a save that has started again")
     await_fact(lambda: client.info("rdb_bgsave_in_progress") == "0", "the save ends")
     expect([client.info("rdb_last_bgsave_status"), client.ask("RAFT VERIFY")[0]], ["ok", "index"], "afterwards")
+
+
+@pytest.mark.parametrize("write", ["SET a 1", "HSETEX a EX 1000 FIELDS 1 f 1", "VADD a VALUES 1 1 e"])
+def test_restart_keeps_modules_and_replies(directory, write):
+    """The node's own dump must not choose them as a dump of Redis does."""
+    node, client = serve(directory, *MEMORY)
+    get = "CONFIG GET enabled-modules redis-compatibility redis-version maxmemory-policy"
+    before = client.ask(get)
+    for command in (write, "CONFIG SET maxmemory-policy allkeys-lru", "SAVE"):
+        client.ask(command)
+    client = restart(node)
+    expect([client.ask(get), client.ask("JSON.SET j $ 1"), client.ask("EXISTS a")], [before, "+OK", 1], "the restart")
+    node.command += ["--redis-compatibility", "8"]
+    expect(restart(node).ask("CONFIG GET redis-compatibility")[1], "8", "the configuration takes precedence")

@@ -1,6 +1,7 @@
 /* rotate_secret.c: `hamok rotate-secret`. It needs every node to answer, but not to serve: after an
  * interruption, a node with another secret may be cut off until the command is repeated. */
 #include "src/admin/commands.h"
+#include "src/admin/core/members.h"
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"
 #include "src/admin/request.h"
@@ -28,10 +29,43 @@ static const char *pending_path(const struct target *target, const struct view *
     return formatted("raft-secret-%.8s.next", secret_hash(formatted("%.*s", SPAN(group))));
 }
 
+static bool is_absent(const struct node *node) {
+    return node->answer == NULL || !node->is_voter || members_is_lost(node);
+}
+
+/* Whether a node has the secret of an interrupted rotation. */
+static bool has_begun(const struct target *target, const struct view *view) {
+    if (view->shards[0].reporter == NULL) return false;
+    const char *pending = file_read_line(pending_path(target, view));
+    for (size_t i = 0; pending != NULL && i < view->node_count; i++) {
+        if (is_absent(&view->nodes[i])) continue;
+        const char *secret = request_setting(target, &view->nodes[i], "raft-secret");
+        if (secret != NULL && strcmp(secret, pending) == 0) return true;
+    }
+    return false;
+}
+
+/* Returns their names, each after a space, or NULL. The shards no longer index the nodes. */
+static const char *remove_absent(struct view *view) {
+    const char *names = NULL;
+    size_t kept = 0;
+    for (size_t i = 0; i < view->node_count; i++) {
+        const struct node *node = &view->nodes[i];
+        if (is_absent(node))
+            names = formatted("%s %s", names == NULL ? "" : names, node->name);
+        else
+            view->nodes[kept++] = *node;
+    }
+    view->node_count = kept;
+    return names;
+}
+
 static int run(const struct invocation *invocation) {
     const struct target *target = target_open(invocation);
     static struct view view; /* reachable for a leak checker */
     view = survey(target);
+    /* A lost member cannot be replaced while the others have different secrets. */
+    const char *absent = has_begun(target, &view) ? remove_absent(&view) : NULL;
     const struct node *end = view.nodes + view.node_count;
     for (const struct node *node = view.nodes; node < end; node++)
         if (node->answer != NULL && node->level < LEVEL_OF_ROTATION)
@@ -61,6 +95,10 @@ static int run(const struct invocation *invocation) {
     rewrite_all(target, &view, NULL);
     if (target->setup != NULL) setup_set(target->setup, "raft-secret", secret);
     file_remove(path);
+    if (absent != NULL)
+        fail("copy the line raft-secret from another node's file into theirs, and restart them. If "
+             "a machine is lost, see: hamok status",
+             "all members have the new secret, except%s", absent);
     progress("All nodes have the new secret in their files. If the old one has leaked, restart "
              "them one by one, which closes the old connections.");
     return 0;

@@ -2,6 +2,7 @@
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 
 import pytest
@@ -356,3 +357,30 @@ def test_client_certificate(directory):
         refuse(admin, "belong together", "set", "timeout", "9", "--cert", tls / "client.crt")
         succeed(admin, "set", "timeout", "9", "--cert", tls / "client.crt", "--key", tls / "client.key")
         expect(values(members, "timeout"), ["9"], "the setting")
+
+
+@pytest.mark.no_sanitizers
+@pytest.mark.parametrize("is_started", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_volume_is_lost_during_a_rotation(is_started):
+    """No node can join members with different secrets, so the rotation must end without the lost one."""
+    with with_files(3, ["--raft-secret", "hidden"], ["raft-replace-lost yes"]) as members:
+        admin = Admin.of(members)
+        admin.await_health("healthy")
+        members[0].do("SET", "key", 1)
+        next(_ for _ in admin.interruptions("rotate-secret") if values(members, "raft-secret").count("hidden") == 2)
+        lost = members[values(members, "raft-secret").index("hidden")]
+        others = [node for node in members if node is not lost]
+        lost.kill()
+        shutil.rmtree(lost.directory)
+        if is_started:
+            lost.start()
+            await_fact(lambda: "has a different raft-secret" in lost.log(), "it meets both secrets")
+        refuse(admin, f"except 127.0.0.1:{lost.address[1]}", "rotate-secret")
+        (secret,) = set(values(others, "raft-secret"))
+        check(all(secret in node.config.read_text() for node in others) and not os.listdir(admin.directory), "the files")
+        lost.kill()
+        refuse(admin, "needs every node", "rotate-secret")
+        lost.config.write_text(lost.config.read_text().replace("hidden", secret))
+        lost.start()
+        await_fact(lambda: lost.ask("GET key") == b"$1\r\n1\r\n", "it rejoins")
+        expect(len(admin.await_health("healthy")["nodes"]), 3, "the members")

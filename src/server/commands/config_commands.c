@@ -210,6 +210,19 @@ static bool check_secret(const struct server *server, const struct config *wante
     return false;
 }
 
+/* An older shard would leave an added module off, also after its upgrade. */
+static bool all_shards_know(struct storages *storages, int64_t modules, struct buffer *error) {
+    int64_t added = modules & ~storages_settings(storages)->enabled_modules;
+    for (uint32_t level = storages_level(storages);
+         shard_state_has_older(storages_shards(storages), level); level--) {
+        if ((added & ~modules_of_level(level - 1)) == 0) continue;
+        buffer_append_format(error,
+                             "a shard is too old for an added module: upgrade all shards first");
+        return false;
+    }
+    return true;
+}
+
 /* The names of modules, including "all", are those of the cluster's feature level. */
 static bool take_value(const struct command_call *call, struct config *wanted, enum config_id id,
                        struct bytes value, struct buffer *error) {
@@ -218,6 +231,7 @@ static bool take_value(const struct command_call *call, struct config *wanted, e
     if (is_modules &&
         !modules_parse_at_level(value, storages_level(call->storages), &modules, error))
         return false;
+    if (is_modules && !all_shards_know(call->storages, modules, error)) return false;
     if (!config_assign(wanted, id, CONFIG_FROM_CLIENT, &value, 1, error)) return false;
     if (is_modules) wanted->values[id].number = modules;
     if (id == CONFIG_RAFT_SECRET_ROW) return check_secret(call_server(call), wanted, error);

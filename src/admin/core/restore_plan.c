@@ -68,7 +68,7 @@ bool restore_find_obstacle(const struct view *view, const struct node *leader, s
             return refuse(obstacle,
                           "upgrade all nodes, or see \"Restore a cluster\" in "
                           "operate/backup-and-restore.md in the manual",
-                          "%s runs a version before 0.24", node->name);
+                          "%s or the leader runs a version before 0.24", node->name);
         if (lacks_memory(node, info, facts, obstacle)) return true;
         /* Without data there is nothing to lose, and the failed attempt may still occupy space. */
         if (!text_is(text_field(info, "restore_state"), "incomplete") &&

@@ -12,7 +12,7 @@ static const struct {
     {"cluster_enabled:1", "", "", "cluster mode"},
     {"source_state:streaming", "", "", "follows a Redis"},
     {"source_state:none\nrestore_state:incomplete", "", "one_shard: no", ""},
-    {"", "hamok_version:0.23.0", "", "b runs a version before"},
+    {"", "hamok_version:0.23.0", "", "b or the leader runs a version before"},
     {"", "", "one_shard: yes", "only one shard"},
     {"", "total_system_memory:1", "memory_bytes: 1000", ""},
     {"", "", "memory_bytes: 1001", "of memory, and a has"},

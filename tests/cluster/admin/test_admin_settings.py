@@ -223,21 +223,24 @@ def test_two_shards():
 @pytest.mark.long
 @pytest.mark.no_sanitizers
 def test_interrupted_rotation():
-    with with_files(2, ["--raft-secret", "hidden"]) as members:
-        admin, secrets = Admin.of(members), {"hidden"}
+    """It logs in, because a node without a leader shows no secret to an anonymous client."""
+    with with_files(2, ["--raft-secret", "hidden"], ["user boss on >word ~* &* +@all"]) as members:
+        admin, secrets = Admin.of(members, HAMOK_USER="boss", REDISCLI_AUTH="word"), {"hidden"}
         for request in admin.interruptions("rotate-secret"):
             stored = [path.read_text().strip() for path in pathlib.Path(admin.directory).iterdir()]
             check(set(values(members, "raft-secret")) <= secrets | set(stored), "it is stored before it is used")
             if len(set(values(members, "raft-secret"))) > 1:
+                is_together = values(members[:1], "raft-secret")[0] in members[1].config.read_text()
                 members[1].kill()
                 members[1].start()
                 wait_until(lambda: b"raft_num_nodes:2" in members[1].ask("INFO raft"), "the node answers", members)
+                wait_until(lambda: is_together or b"master" not in members[0].ask("ROLE"), "no quorum", members)
             succeed(admin, "rotate-secret")
+            admin.await_health("healthy")
             (secret,) = set(values(members, "raft-secret"))
             check(secret not in secrets and stored in ([], [secret]), f"the secret, before request {request}")
             check(all(secret in node.config.read_text() for node in members), "the files")
             secrets.add(secret)
-            admin.await_health("healthy")
 
 
 @pytest.mark.isolated

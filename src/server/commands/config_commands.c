@@ -23,6 +23,7 @@
 #include "storages/core/acl/users.h"
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/command/module_table.h"
+#include "storages/generic/enabled_modules.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/generic/user_commands.h"
 #include "storages/shards/catalog_changes.h"
@@ -210,17 +211,13 @@ static bool check_secret(const struct server *server, const struct config *wante
     return false;
 }
 
-/* An older shard would leave an added module off, also after its upgrade. */
+/* An older shard would leave vector sets off, also after its upgrade. */
 static bool all_shards_know(struct storages *storages, int64_t modules, struct buffer *error) {
-    int64_t added = modules & ~storages_settings(storages)->enabled_modules;
-    for (uint32_t level = storages_level(storages);
-         shard_state_has_older(storages_shards(storages), level); level--) {
-        if ((added & ~modules_of_level(level - 1)) == 0) continue;
-        buffer_append_format(error,
-                             "a shard is too old for an added module: upgrade all shards first");
-        return false;
-    }
-    return true;
+    if (storages_disabled_modules(storages, modules & MODULE_VECTOR_SETS) == 0 ||
+        !shard_state_has_older(storages_shards(storages), module_level(MODULE_VECTOR_SETS)))
+        return true;
+    buffer_append_format(error, "a shard is too old for vectorset: upgrade all shards first");
+    return false;
 }
 
 /* The names of modules, including "all", are those of the cluster's feature level. */

@@ -238,7 +238,11 @@ Test(operations, one_verification_runs_at_a_time, .fini = end) {
     struct replica_answer answer;
     cr_assert(await_answer(1, operate(1, (struct replica_operation){REPLICA_VERIFY}), &answer));
     cr_expect_eq(answer.index, index, "the request joins the one that runs");
+    cr_expect_not(replica_verify_is_over(replica, index));
+    cr_expect(replica_verify_is_over(replica, index - 1));
     replica_verify_done(replica, ERROR_IO, 0, replica_box_moment(&box, 1));
+    cr_expect(replica_verify_is_over(replica, index));
+    cr_expect_not(replica_verify_is_over(replica, replica_applied_index(replica) + 1));
     cr_expect_eq(replica_statistics(replica)->verifications, 0);
     cr_expect(replica_serves(replica));
 }

@@ -69,6 +69,27 @@ Test(smallest_member, logs_only_large_changes) {
     end();
 }
 
+/* An older member could not read the longer entry. */
+Test(smallest_member, logs_untouched_pages_only_from_their_level_on) {
+    for (uint32_t level = LEVEL_OF_UNTOUCHED_PAGES - 1; level <= LEVEL_OF_UNTOUCHED_PAGES;
+         level++) {
+        replica_box_init(&box, 3);
+        box.protocol = level;
+        leader = replica_box_start(&box);
+        small = leader % 3 + 1;
+        other = small % 3 + 1;
+        replica_box_run(&box, 1000 * MS);
+        report(leader, LARGE_MB, 0);
+        struct replica_process process = {200 * MB, 100 * MB, .untouched_bytes = 20 * MB};
+        replica_report_process(box.replicas[small], &process, replica_box_moment(&box, small));
+        replica_box_run(&box, 100 * MS);
+        cr_expect_eq(meter_of(other)->limit.node, small);
+        cr_expect_eq(meter_of(other)->limit.untouched_bytes,
+                     level == LEVEL_OF_UNTOUCHED_PAGES ? 20 * MB : 0);
+        end();
+    }
+}
+
 Test(smallest_member, counts_what_only_a_connected_member_holds) {
     begin(80);
     struct replica_process process = {200 * MB, 100 * MB, .local_bytes = 70 * MB};

@@ -45,6 +45,18 @@ static bool has_begun(const struct target *target, const struct view *view) {
     return false;
 }
 
+/* Otherwise the fault is more likely in this program's connection. */
+static bool reaches_majorities(const struct view *view) {
+    for (const struct shard *shard = view->shards; shard < view->shards + view->shard_count;
+         shard++) {
+        int lead = 0;
+        for (size_t i = shard->first; i < shard->first + shard->count; i++)
+            if (view->nodes[i].is_voter) lead += is_absent(&view->nodes[i]) ? -1 : 1;
+        if (lead <= 0) return false;
+    }
+    return true;
+}
+
 /* Returns their names, each after a space, or NULL. The shards no longer index the nodes. */
 static const char *remove_absent(struct view *view) {
     const char *names = NULL;
@@ -65,7 +77,8 @@ static int run(const struct invocation *invocation) {
     static struct view view; /* reachable for a leak checker */
     view = survey(target);
     /* A lost member cannot be replaced while the others have different secrets. */
-    const char *absent = has_begun(target, &view) ? remove_absent(&view) : NULL;
+    const char *absent =
+        reaches_majorities(&view) && has_begun(target, &view) ? remove_absent(&view) : NULL;
     const struct node *end = view.nodes + view.node_count;
     for (const struct node *node = view.nodes; node < end; node++)
         if (node->answer != NULL && node->level < LEVEL_OF_ROTATION)
@@ -96,8 +109,8 @@ static int run(const struct invocation *invocation) {
     if (target->setup != NULL) setup_set(target->setup, "raft-secret", secret);
     file_remove(path);
     if (absent != NULL)
-        fail("copy the line raft-secret from another node's file into theirs, and restart them. If "
-             "a machine is lost, see: hamok status",
+        fail("if they run, repeat the command. Otherwise copy the line raft-secret from another "
+             "node's file into theirs. If a machine is lost, see: hamok status",
              "all members have the new secret, except%s", absent);
     progress("All nodes have the new secret in their files. If the old one has leaked, restart "
              "them one by one, which closes the old connections.");

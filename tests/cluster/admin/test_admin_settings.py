@@ -3,6 +3,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 
 import pytest
@@ -12,6 +13,7 @@ from harness.admin import PROGRAM, Admin, SetUp, enter_network
 from harness.checks import check, expect
 from harness.config_files import use_file, with_files
 from harness.connection import Connection, is_listening
+from harness.process import suspend
 from harness.waits import await_fact, wait_until
 
 
@@ -375,6 +377,11 @@ def test_volume_is_lost_during_a_rotation(is_started):
         others = [node for node in members if node is not lost]
         lost.kill()
         shutil.rmtree(lost.directory)
+        second = next(node for node in others if values([node], "raft-secret") == ["hidden"])
+        suspend(second)
+        refuse(admin, "needs every node", "rotate-secret")
+        check(os.listdir(admin.directory), "without a majority, the rotation stays unfinished")
+        second.process.send_signal(signal.SIGCONT)
         if is_started:
             lost.start()
             await_fact(lambda: "has a different raft-secret" in lost.log(), "it meets both secrets")

@@ -75,25 +75,28 @@ static int64_t present_free(const struct replica *replica, uint32_t node) {
     return smaller(larger(expected, least), report->free_bytes);
 }
 
-/* How much more an absent member may need than `node`, for the same data. It is taken from the log,
- * so that all nodes assume the same. */
-static int64_t untouched_beyond(const struct replica *replica, uint32_t node) {
-    return larger((int64_t)storages_meter(replica->storages)->limit.untouched_bytes -
+/* How much more `absent` needs than `node`, for the same data. It is taken from the log, so that
+ * all nodes assume the same. */
+static int64_t untouched_beyond(const struct replica *replica, uint32_t absent, uint32_t node) {
+    const struct memory_limit *logged = &storages_meter(replica->storages)->limit;
+    if (absent != logged->node) return 0;
+    return larger((int64_t)logged->untouched_bytes -
                       (int64_t)replica->memory->members[node].untouched_bytes,
                   0);
 }
 
 /* What a member without a current report is taken to use. Writes would wait forever for a shortage
  * that the evicting leader does not see, so this is never more than the leader assumes. */
-static int64_t estimate_use(const struct replica *replica) {
+static int64_t estimate_use(const struct replica *replica, uint32_t node) {
     int64_t own = (int64_t)own_report(replica)->process_bytes - own_free_without_buffers(replica) +
-                  untouched_beyond(replica, replica->config.raft.id);
+                  untouched_beyond(replica, node, replica->config.raft.id);
     uint32_t leader = replica->known_leader;
     const struct free_memory_report *report = &replica->free_memory.reports[leader];
     if (INJECTED(replica->config.planted_memory, MEMORY_PLANTED_ESTIMATE_BY_OWN_USE)) return own;
     if (!report->evicts || !is_current(replica, leader)) return own;
     return smaller(own, (int64_t)report->process_bytes - present_free(replica, leader) -
-                            (int64_t)report->buffer_bytes + untouched_beyond(replica, leader));
+                            (int64_t)report->buffer_bytes +
+                            untouched_beyond(replica, node, leader));
 }
 
 /* Zeroed if nothing is known of the member, not even from the log. */
@@ -104,8 +107,9 @@ static struct fullest_member describe(const struct replica *replica, uint32_t no
         member.process_bytes = (uint64_t)allowance_clamp(logged->process_bytes);
     if (member.process_bytes == 0) return (struct fullest_member){0};
     member.is_estimate = !is_current(replica, node);
-    member.free_bytes = member.is_estimate ? (int64_t)member.process_bytes - estimate_use(replica)
-                                           : present_free(replica, node);
+    member.free_bytes = member.is_estimate
+                            ? (int64_t)member.process_bytes - estimate_use(replica, node)
+                            : present_free(replica, node);
     return member;
 }
 

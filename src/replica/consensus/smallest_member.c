@@ -159,17 +159,27 @@ struct memory_limit smallest_member_measure(struct replica *replica, uint64_t ig
     return present_limit(replica, ignored_bytes);
 }
 
+/* A member's untouched pages can make it the smallest. The log then names it whatever the others
+ * hold at the moment, because that is all that a restarted node knows of it while it is down. */
+static void allow_for_untouched(const struct replica *replica, struct memory_limit *limit) {
+    limit->untouched_bytes = memory_of(replica, limit->node).untouched_bytes;
+    const struct members *members = raft_members(replica->raft);
+    for (uint32_t i = 0; i < members->count; i++) {
+        struct member_memory member = memory_of(replica, members->at[i].id);
+        if (member.untouched_bytes != 0 && member.process_bytes + limit->untouched_bytes <
+                                               limit->process_bytes + member.untouched_bytes)
+            *limit = (struct memory_limit){members->at[i].id, member.process_bytes, member.capacity,
+                                           limit->growth, member.untouched_bytes};
+    }
+}
+
 /* Growth is counted in logical sizes, and a value can take almost half as much again. */
 static struct memory_limit limit_for_log(const struct replica *replica) {
     struct memory_limit limit = limit_within_free_memory(replica);
     if (limit.growth > replica->memory->growth)
         limit.growth -= (limit.growth - replica->memory->growth) / 3;
-    if (storages_level(replica->storages) < LEVEL_OF_UNTOUCHED_PAGES) return limit;
-    const struct members *members = raft_members(replica->raft);
-    for (uint32_t i = 0; i < members->count; i++) {
-        uint64_t untouched_bytes = memory_of(replica, members->at[i].id).untouched_bytes;
-        if (untouched_bytes > limit.untouched_bytes) limit.untouched_bytes = untouched_bytes;
-    }
+    if (storages_level(replica->storages) >= LEVEL_OF_UNTOUCHED_PAGES)
+        allow_for_untouched(replica, &limit);
     return limit;
 }
 

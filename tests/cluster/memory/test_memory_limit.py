@@ -274,9 +274,13 @@ def test_conversions_while_the_limited_member_is_down():
     """The others estimate its memory by their own, but RLIMIT_DATA also counts pages that are never touched."""
     with limited([None, None, 128], "20mb") as members:
         client = Connection(members[0])
-        client.do("RAFT", "TRANSFER", client.info("raft_node_id"))
         keys = create_sets(client, 8000)
-        members[2].kill()
+        for node in members:
+            node.kill()
+        for node in members[:2]:  # They now know of the third only from the log.
+            node.start()
+        nodes.wait_until_served(members[:2])
+        client = Connection(members[0])
         client.do("SADD", "words", *keys)
         replies = pipeline(client, [["SMOVE", "words", key, key] for key in keys])
         check(replies[0] == 1 and is_refusal(replies[-1]), "the sets are converted until the memory is exhausted")

@@ -90,6 +90,21 @@ Test(smallest_member, logs_untouched_pages_only_from_their_level_on) {
     }
 }
 
+/* The leader has the least capacity at the moment. The other member's limit is 10 MB higher. */
+Test(smallest_member, names_a_member_that_untouched_pages_make_the_smallest) {
+    for (uint64_t untouched_mb = 5; untouched_mb <= 20; untouched_mb += 15) {
+        begin(80);
+        report(leader, SMALL_MB - 5, 20);
+        struct replica_process process = {200 * MB, 100 * MB, .untouched_bytes = untouched_mb * MB};
+        replica_report_process(box.replicas[small], &process, replica_box_moment(&box, small));
+        report(leader, SMALL_MB - 5, 60);
+        cr_expect_eq(meter_of(other)->limit.node, untouched_mb == 20 ? small : leader);
+        cr_expect_eq(meter_of(other)->limit.untouched_bytes, untouched_mb == 20 ? 20 * MB : 0);
+        cr_expect_eq(logged_room(), 35ull * MB);
+        end();
+    }
+}
+
 Test(smallest_member, counts_what_only_a_connected_member_holds) {
     begin(80);
     struct replica_process process = {200 * MB, 100 * MB, .local_bytes = 70 * MB};

@@ -191,6 +191,8 @@ static bool is_outdated(const struct replica *replica, const struct memory_limit
         members_find(raft_members(replica->raft), meter->limit.node) != NULL &&
         memory_of(replica, meter->limit.node).process_bytes == meter->limit.process_bytes;
     return !is_named_rightly || meter->has_flushed ||
+           (present->untouched_bytes != 0 &&
+            present->process_bytes != meter->limit.process_bytes) ||
            differs((int64_t)meter->limit.untouched_bytes, (int64_t)present->untouched_bytes) ||
            differs(meter->limit.growth - meter->growth, present->growth - meter->growth);
 }

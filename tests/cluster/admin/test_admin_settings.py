@@ -372,16 +372,17 @@ def test_volume_is_lost_during_a_rotation(is_started):
         admin = Admin.of(members)
         admin.await_health("healthy")
         members[0].do("SET", "key", 1)
-        next(_ for _ in admin.interruptions("rotate-secret") if values(members, "raft-secret").count("hidden") == 2)
-        lost = members[values(members, "raft-secret").index("hidden")]
-        others = [node for node in members if node is not lost]
+        next(_ for _ in admin.interruptions("rotate-secret") if os.listdir(admin.directory))
+        (pending,) = pathlib.Path(admin.directory).iterdir()
+        for node, secret in zip(members, (pending.read_text().strip(), "hidden", "hidden")):
+            expect(node.do("CONFIG", "SET", "raft-secret", secret), "+OK", "the rotation has reached one node")
+        *others, lost = members
         lost.kill()
         shutil.rmtree(lost.directory)
-        second = next(node for node in others if values([node], "raft-secret") == ["hidden"])
-        suspend(second)
+        suspend(others[1])
         refuse(admin, "needs every node", "rotate-secret")
         check(os.listdir(admin.directory), "without a majority, the rotation stays unfinished")
-        second.process.send_signal(signal.SIGCONT)
+        others[1].process.send_signal(signal.SIGCONT)
         if is_started:
             lost.start()
             await_fact(lambda: "has a different raft-secret" in lost.log(), "it meets both secrets")

@@ -7,7 +7,7 @@
 #define CUTS_LINKS                                                                                 \
     "could disconnect the nodes from each other",                                                  \
         "edit each node's file, and restart the nodes one by one. For TLS, see "                   \
-        "operate/acl-and-tls.md in the manual"
+        "reference/access.md in the manual"
 #define PER_NODE                                                                                   \
     "is meant to differ between the nodes",                                                        \
         "run CONFIG SET and CONFIG REWRITE on one node, with: hamok cli -h HOST"

@@ -516,12 +516,12 @@ static struct health assess_resources(const struct health_facts *facts) {
     if (facts->is_fenced)
         return (struct health){
             "warning", "This node refuses writes, because min-replicas-to-write cannot be met.",
-            "Lower it with CONFIG SET on this node.", "operate/configuration.md"};
+            "Lower it with CONFIG SET on this node.", "reference/errors.md#noreplicas"};
     if (facts->expiring_certificate != NULL) return describe_expiry(facts);
     if (facts->lacks_replicas)
         return (struct health){
             "warning", "Writes are accepted with fewer replicas than min-replicas-to-write.",
-            "Add members to the cluster, or lower the setting.", "operate/membership.md"};
+            "Add members to the cluster, or lower the setting.", "reference/errors.md#noreplicas"};
     struct health shards = assess_other_shards(facts);
     if (shards.summary[0] != '\0') return shards;
     struct health health =
@@ -719,7 +719,7 @@ struct health health_assess(const struct health_facts *facts) {
     if (facts->stops_writes)
         return (struct health){"critical", "Writes are refused because the last save has failed.",
                                "Read the server log, fix the cause, and run BGSAVE.",
-                               "operate/disks.md"};
+                               "reference/storage.md#memory-only"};
     if (facts->restore != HEALTH_RESTORE_NONE) return describe_restore(facts->restore);
     if (facts->full_memory != 0)
         return describe_memory(facts, facts->full_memory, "critical",

@@ -186,7 +186,7 @@ static enum founding_decision go_on(const struct founding *founding, struct iden
             text,
             "%s:%u and %s:%u have different initial data (dump.rdb): keep the right "
             "dump, on one node or identical on several, and move the other away. "
-            "Identical dumps also need the same replicaof (see docs/start/migrate-from-redis.md)",
+            "Identical dumps also need the same replicaof (see docs/reference/replication.md)",
             founding->list[pair[0]].host, founding->list[pair[0]].port,
             founding->list[pair[1]].host, founding->list[pair[1]].port);
     }

@@ -468,8 +468,8 @@ def test_transaction_that_grows_strings_a_little(size):
     with limited([200], "0") as (node,):
         client = Connection(node)
         count = fill_by_script(client, f"redis.call('SET', n, string.rep('x', {size}))", 2 * MB // size)
-        count -= 6 * MB // size
-        client.do("DEL", *range(count, count + 6 * MB // size))
+        count -= 8 * MB // size
+        client.do("DEL", *range(count, count + 8 * MB // size))
         await_fact(lambda: int(client.info("raft_memory_room_bytes")) > MB and client.ask("SET k 1") == "+OK", "room")
         reply = transaction(client, [["APPEND", n, "x"] for n in range(count)])
         check(names_limit(reply), f"the transaction is refused: {str(reply)[:200]}")

@@ -1,5 +1,8 @@
 """A pytest plugin that decides which cases run, in which order, and which of them share a worker."""
+import itertools
+import math
 import os
+import random
 
 import pytest
 
@@ -31,6 +34,19 @@ def deselect_long(config, items):
         items[:] = others
 
 
+def deselect_unsampled(config, items):
+    """HAMOK_SAMPLE chooses the third, so that all workers collect the same cases."""
+    if seed := os.environ.get("HAMOK_SAMPLE"):
+        grid = [item for item in items if item.get_closest_marker("sampled") and item.get_closest_marker("long")]
+        kept = set()
+        for _, group in itertools.groupby(grid, lambda item: (item.path, item.originalname)):
+            cases = list(group)
+            kept.update(random.Random(seed).sample(cases, math.ceil(len(cases) / 3)))
+        omitted = set(grid) - kept
+        config.hook.pytest_deselected(items=list(omitted))
+        items[:] = [item for item in items if item not in omitted]
+
+
 def later_parameters(items, marker):
     """The cases of each function with this marker, except for its first that is not long. A parameter that has the
     marker itself is never among them."""
@@ -53,6 +69,7 @@ def limit_parameters(items):
 @pytest.hookimpl(hookwrapper=True)
 def pytest_collection_modifyitems(config, items):
     limit_parameters(items)
+    deselect_unsampled(config, items)
     for item in items:
         item.user_properties.append(("case", item.nodeid))  # xdist appends the group to the ID.
         if item.get_closest_marker("long") and not item.get_closest_marker("timeout") and not config.option.timeout:

@@ -131,6 +131,7 @@ def test_every_removal_has_a_form(cluster):
 @pytest.mark.parametrize("sizes", SIZES)
 @pytest.mark.parametrize("role", ["leader", "follower"])
 @pytest.mark.parametrize("kind", TYPES)
+@pytest.mark.sampled
 def test_every_form(kind, role, sizes):
     with limited("rlimit", [NODE_MB] * 3, *OPTIONS) as members:
         for form in forms_of(kind):

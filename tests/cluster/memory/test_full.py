@@ -116,6 +116,7 @@ def test_replacement_in_one_script(kind, size):
 @pytest.mark.long
 @sizes(256)
 @pytest.mark.parametrize("limits", [[1], [2, 1, 1]], ids=["one_node", "unequal_nodes"])
+@pytest.mark.sampled
 def test_cache(kind, size, limits):
     """The larger node's maxmemory is more than the others can hold."""
     options = ["--maxmemory", "70%", "--maxmemory-policy", "allkeys-lru"]

@@ -163,6 +163,7 @@ def part_of_forms(kind, part, parts):
 
 @pytest.mark.long
 @pytest.mark.parametrize("kind, forms", [part_of_forms(kind, part, 8) for kind in KINDS for part in range(8)])
+@pytest.mark.sampled
 def test_repeated_writes(kind, forms):
     with limited(kind, [96], *OPTIONS) as members:
         for form in forms:
@@ -271,6 +272,7 @@ def shape_cases():
 
 @pytest.mark.long
 @pytest.mark.parametrize("kind, size, shape", shape_cases())
+@pytest.mark.sampled
 def test_life_of_a_full_node(kind, size, shape):
     with limited(kind, [size] * 3, *OPTIONS, "--raft-log-retain", "0") as members:
         leader, late = members.leader(), members.follower()

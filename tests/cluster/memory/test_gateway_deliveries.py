@@ -94,6 +94,7 @@ def test_every_form(place):
 @pytest.mark.long
 @pytest.mark.parametrize("place", ["other_shard", "leader", "follower"])
 @pytest.mark.parametrize("form", ["get", "lpop", "blpop", "script"])
+@pytest.mark.sampled
 def test_many_replies_at_once(form, place):
     """Together they need more memory than the nodes have."""
     count, size = 5, 16 * MB

@@ -53,6 +53,7 @@ def fill_up(client, step_mb):
 @pytest.mark.parametrize("kind, place, way, step_mb", [
     pytest.param(*case, marks=() if case == ("rlimit", "log", "snapshot", 0) else pytest.mark.long)
     for case in itertools.product(KINDS, PLACES, ["log", "snapshot"], [0, 20])])
+@pytest.mark.sampled
 def test_catch_up_with_a_full_cluster(kind, place, way, step_mb):
     with limited(kind, [LIMIT_MB] * 3, *OPTIONS, "--raft-log-retain", "4gb" if way == "log" else "0") as members:
         node = members.leader() if place == "log" else members.follower()

@@ -105,6 +105,15 @@ Test(smallest_member, names_a_member_that_untouched_pages_make_the_smallest) {
     }
 }
 
+Test(smallest_member, logs_a_change_of_the_untouched_pages) {
+    begin(80);
+    struct replica_process process = {200 * MB, 100 * MB, .untouched_bytes = 20 * MB};
+    replica_report_process(box.replicas[small], &process, replica_box_moment(&box, small));
+    replica_box_run(&box, 600 * MS);
+    cr_expect_eq(meter_of(other)->limit.untouched_bytes, 20ull * MB);
+    end();
+}
+
 Test(smallest_member, counts_what_only_a_connected_member_holds) {
     begin(80);
     struct replica_process process = {200 * MB, 100 * MB, .local_bytes = 70 * MB};

@@ -143,7 +143,7 @@ def test_slot_stays_away_from_an_older_shard():
         source[0].kill()
         source[0].command += ["--raft-peer-protocol", "24"]
         source.restart()
-        nodes.await_ok(source[0], "CONFIG SET enabled-modules all")
+        nodes.await_ok(source[0], "RAFT SET enabled-modules 31")  # CONFIG SET would wait for the older shard.
         client = add(Connection(source[0]), range(3), "{a}")
         if shards.start_migration(source, target, (slot, slot)) == "+OK":
             expect([job["state"] for job in shards.await_jobs(source)], ["failed"], "the migration")

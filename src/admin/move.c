@@ -188,10 +188,10 @@ static const char *advise(const struct move *move, enum copy_state state, const 
     bool may_be_tls = move->redis.endpoint.tls != NULL &&
                       (strstr(cause, "TLS") != NULL || strstr(cause, "connection") != NULL);
     if (state == COPY_ONLY)
-        return "the cluster may have the only copy. To keep it: hamok cli REPLICAOF NO ONE FORCE. "
-               "To replace it: hamok follow URL";
+        return "the cluster may have the only copy. To keep it: hamok cli REPLICAOF NO ONE FORCE, "
+               "and then: hamok cut-over. To replace it: hamok follow URL";
     return formatted("%s, and run hamok follow again. To stop following and accept writes without "
-                     "a complete copy: hamok cli REPLICAOF NO ONE FORCE",
+                     "a complete copy: hamok cli REPLICAOF NO ONE FORCE, and then: hamok cut-over",
                      !may_be_tls
                          ? "remove the cause"
                          : "append Redis's CA to each node's tls-ca-cert-file, and if Redis asks "

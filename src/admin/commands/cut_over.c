@@ -198,8 +198,8 @@ static void prepare(void) {
         fail(redis->failure >= FAILURE_TLS
                  ? remote_advice(redis)
                  : "after a failover, run hamok follow with the new master. Otherwise start it and "
-                   "repeat the command. If it "
-                   "is lost, accept what has arrived with: hamok cli REPLICAOF NO ONE",
+                   "repeat the command. If it is lost, accept what has arrived with: hamok cli "
+                   "REPLICAOF NO ONE, and then: hamok cut-over",
              "cannot ask %s for its last writes: %s", remote_name(redis), redis->error);
     const char *unfenced = find_servers();
     int64_t minimum = remote_min_replicas(redis);
@@ -349,7 +349,8 @@ static int run(const struct invocation *invocation) {
              "still serve reads, which become stale.",
              name);
     if (failures[0] != '\0')
-        fail("remove the cause and repeat the command, or delete masterauth from those files",
+        fail("remove the cause and repeat the command, or delete masterauth and replicaof from "
+             "those files",
              "the cut-over is complete, but Redis's password remains on%s", failures);
     progress("Redis's password is removed from the nodes.");
     return 0;

@@ -58,7 +58,7 @@ bool restore_find_obstacle(const struct view *view, const struct node *leader, s
         return refuse(obstacle, "see \"Restore all shards\" in operate/shards.md in the manual",
                       "in cluster mode, only an offline restore is possible");
     if (source.size > 0 && !text_is(source, "none"))
-        return refuse(obstacle, "run first: hamok cut-over, or hamok cli REPLICAOF NO ONE",
+        return refuse(obstacle, "run first: hamok cut-over",
                       "the cluster follows a Redis, which owns its data");
     if (text_is(text_field(facts, "one_shard"), "yes"))
         return refuse(obstacle, "merge the shards' files: hamok-server --merge-dumps OUT IN...",

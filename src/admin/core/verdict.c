@@ -204,7 +204,8 @@ static void judge_source(struct verdict *verdict, const struct answer *reporter)
         append(add(verdict, SEVERITY_STOPPED,
                    "a full sync from %s has deleted the data, and has not finished (%.*s)", source,
                    SPAN(error)),
-               "remove that cause, or accept an empty database: hamok cli REPLICAOF NO ONE FORCE");
+               "remove that cause, or accept an empty database: hamok cli REPLICAOF NO ONE FORCE, "
+               "and then: hamok cut-over");
     else
         append(add(verdict, SEVERITY_NO_WRITES, "the cluster is not in sync with %s (%.*s%s%.*s)",
                    source, SPAN(state), error.size > 0 ? ": " : "", SPAN(error)),

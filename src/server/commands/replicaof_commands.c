@@ -97,6 +97,11 @@ static void promote(struct command_call *call) {
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "REPLICAOF NO ONE does not detach this node, so its writes still change the data "
                  "of the whole cluster: use RAFT LEAVE to remove it");
+    if (source_is_followed(server_source(server)) && config_is_memory_only(&server->config) &&
+        server->config_path.size > 0)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "With raft-log no, a replicaof line makes every start follow that server, whose "
+                 "data replaces this node's: CONFIG REWRITE or hamok cut-over removes the line");
     if (call->in_group) {
         promotion_expect(server);
         return;

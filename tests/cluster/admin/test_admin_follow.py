@@ -15,7 +15,7 @@ from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.process import Process
-from harness.replicas import info
+from harness.replicas import await_log, info
 from harness.waits import await_fact, wait_until
 
 PASSWORD = "old-secret"
@@ -106,25 +106,40 @@ def test_single_node():
     run(admin, 1, "min-replicas-to-write 1", "follow", url(redis), "--yes")
 
 
+def restart(node):
+    node.process.terminate()
+    node.process.wait()
+    node.start()
+    await_fact(node.has_logged_ready, "the node has started")
+
+
 @pytest.mark.parametrize("save", ['""', "3600 1"])
 def test_memory_only_node_restarts(save):
     node, redis = start_node(f"raft-log no\nsave {save}\n"), start_redis()
     admin = Admin.of([node])
-
-    def restart():
-        node.process.terminate()
-        node.process.wait()
-        node.start()
-        await_fact(node.has_logged_ready, "the node has started")
-
     ask(redis, "SET key 1")
     run(admin, 0, "has all data", "follow", url(redis))
-    restart()
+    restart(node)
     ask(redis, "INCR key")
     run(admin, 0, "Stopping the writes", "cut-over")
     expect(node.do("INCR", "key"), 3, "the data of Redis")
-    restart()
+    restart(node)
     expect(node.do("ROLE")[0], "master", "the role after the cut-over")
+
+
+def test_memory_only_node_loses_its_redis():
+    """The advice must also remove the replicaof line, or a restart would replace the data."""
+    node = start_node("raft-log no\nsave 3600 1\n")
+    admin = Admin.of([node])
+    with start_redis() as redis:
+        ask(redis, "SET key 1")
+        run(admin, 0, "has all data", "follow", url(redis))
+    run(admin, 1, ", and then: hamok cut-over --url", "cut-over")
+    run(admin, 0, "OK", "cli", "REPLICAOF", "NO", "ONE")
+    await_log(node, "a replicaof line makes every start follow")
+    run(admin, 0, "no longer follows", "cut-over")
+    restart(node)
+    expect(node.do("INCR", "key"), 2, "a write after the restart")
 
 
 def test_refusals():

@@ -169,7 +169,7 @@ static enum restore_step await_step(void) {
 /* --- One attempt ------------------------------------------------------------------------------ */
 
 /* read_info() keeps the connection alive meanwhile. */
-static bool take_safety_backup(void) {
+static bool take_safety_backup(const char *input) {
     progress("Writes are paused. Taking a safety backup");
     const char *node = restore.target.socket != NULL
                            ? "socket:0"
@@ -187,16 +187,20 @@ static bool take_safety_backup(void) {
     }
     if (!read_info() || !text_is(info_field("restore_state"), "paused")) return false;
     call(WORDS("RAFT", "RESTORE", "CANCEL"));
-    fail("remove the cause above, and repeat the command. --safety-dir DIR chooses another disk",
+    fail(formatted("remove the cause above, or add --safety-dir DIR for another disk. Then run: "
+                   "hamok restore %s",
+                   input),
          "the safety backup has failed, so nothing was changed");
 }
 
 /* This follows the safety backup, which can leave the leader with less free memory. */
-static bool check_way_back(void) {
+static bool check_way_back(const char *input) {
     if (!read_info()) return false;
     if (!restore_risks_data(bytes_of_text(restore.info), restore.facts)) return true;
     call(WORDS("RAFT", "RESTORE", "CANCEL"));
-    fail("give the nodes more memory, or delete some keys, which the safety backup still has",
+    fail(formatted("give the nodes more memory, or delete some keys, which the safety backup still "
+                   "has. Then run: hamok restore %s",
+                   input),
          "a node's memory is so full that the present data may not fit again if the restore fails, "
          "so nothing was changed");
 }
@@ -243,7 +247,7 @@ static bool attempt(int fd, const char *path, int64_t size) {
         set_way_out(formatted("the data is unchanged, and writes resume. To restore, run: "
                               "hamok restore %s",
                               path));
-        if (!take_safety_backup() || !check_way_back()) return false;
+        if (!take_safety_backup(path) || !check_way_back(path)) return false;
     }
     note_deleted_data(path);
     return send_pieces(fd, path, size);

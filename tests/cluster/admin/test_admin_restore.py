@@ -238,6 +238,18 @@ def test_data_that_could_not_be_put_back(dump):
         expect(client.ask("DBSIZE"), KEYS, "the data of a small file")
 
 
+def test_refusal_names_the_exported_file(node):
+    """A safety backup can remove the log that the file was exported from."""
+    admin = Admin.of([node])
+    node.do("ACL", "SETUSER", "ann", "on", "nopass", "~*", "+@all", "-sync")
+    node.do("FLUSHALL")
+    refusal = admin.run("restore", "--before-flush", "--yes", "--user", "ann")
+    expect_run(refusal, 1, "safety backup has failed")
+    node.do("SAVE")
+    expect_run(admin.run("restore", re.search(r"Then run: hamok restore (\S+)", refusal.stderr)[1], "--yes"), 0)
+    expect(node.do("KEYS", "*"), ["old"], "the data")
+
+
 def test_history(node):
     admin = Admin.of([node])
     moment = time.time() + 0.2  # The cluster's clock may be 100 ms off.

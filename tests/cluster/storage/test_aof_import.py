@@ -110,10 +110,17 @@ def without_local_fields(entry):
     return *entry[:2], re.sub(rb"\n(radix-tree-keys|radix-tree-nodes|seen-time|active-time)\r\n:-?\d+", b"", entry[2])
 
 
+def with_consumers(aof):
+    """A rewritten AOF has only XCLAIMs for a consumer with pending entries. If they are all deleted, Redis 7.0 does not
+    create it, unlike Redis 8 and an import."""
+    claim = rb"\*12\r\n\$6\r\nXCLAIM\r\n((?:\$\d+\r\n[^\r]*\r\n){3})"
+    return re.sub(claim, rb"*5\r\n$6\r\nXGROUP\r\n$14\r\nCREATECONSUMER\r\n\1\g<0>", aof)
+
+
 def compare_import(aof, title):
     """Returns the number of keys."""
     with new_node(aof) as node, tempfile.TemporaryDirectory(dir=scope.directory()) as directory:
-        write(directory, "appendonly.aof", aof)
+        write(directory, "appendonly.aof", with_consumers(aof))
         with RedisServer("appendonly yes", f"dir {directory}") as redis:
             with serve(node) as client:
                 # XINFO computes a group's lag by the rules of the reported version. The import is complete by now.
@@ -215,13 +222,18 @@ def test_corpus():
         check(compare_import(source.aof(), "corpus") > 2000, "the corpus leaves thousands of values")
 
 
+def may_be_unlogged(asked):
+    """If all its operations overflow, Redis 7.0 creates the key of a BITFIELD without logging that."""
+    return {b"bitfield", b"fail"} <= {word.lower() for word in asked.words}
+
+
 def run_sequence(source, client, title, steps):
     """The AOF has SORT itself, and each process orders ties by its own hash table. So a list that it stores in an
     unspecified order is deleted before other commands read it."""
     stores, batch = UnorderedStores(), []
     source.flush()
     for step in steps:
-        batch += step
+        batch += [asked for asked in step if not may_be_unlogged(asked)]
         if step is steps[-1] or any(asked.name in ("sort", "exec") for asked in step):
             send_all(client, [asked.words for asked in batch])
             if unordered := stores.destinations(batch, sides.read(client, len(batch))):

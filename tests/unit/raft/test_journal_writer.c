@@ -128,6 +128,17 @@ static struct write begin_background_sync(struct fixture *f) {
 
 /* --- syncing -------------------------------------------------------------------------------- */
 
+Test(journal_writer, persists_and_closes_at_once_if_it_stores_nothing) {
+    struct fixture f = start((struct journal_config){.stores_nothing = true});
+    append(&f, 10);
+    journal_commit(f.journal, 1);
+    cr_expect_eq(journal_persisted(f.journal), f.persist_number);
+    journal_close(f.journal);
+    cr_expect_eq(journal_state(f.journal), JOURNAL_CLOSED);
+    cr_expect_null(journal_next_request(f.journal));
+    journal_destroy(f.journal);
+}
+
 /* SAFETY 14. */
 Test(journal_writer, syncs_in_any_mode_up_to_the_requested_entry_and_no_further) {
     struct fixture f = start((struct journal_config){.sync = JOURNAL_SYNC_EVERYSEC});

@@ -39,7 +39,7 @@ static int64_t element_logical_size(const struct vector_element *element) {
 /* The caller gives it a vector, and puts it into the table and the tree. */
 static struct vector_element *create_element(struct vector_set *set, struct bytes name,
                                              struct bytes attributes, char *allocation) {
-    struct bytes *adopted = name.data == allocation ? &name : &attributes;
+    struct bytes *adopted = allocation != NULL && name.data == allocation ? &name : &attributes;
     struct vector_element *element =
         memory_resize(allocation, VECTOR_ELEMENT_OVERHEAD + name.size + attributes.size);
     if (allocation != NULL) adopted->data = (const char *)element;

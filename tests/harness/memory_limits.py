@@ -91,7 +91,9 @@ def limited_shards(*limits_mb):
 
 
 def pipeline(client, commands):
-    client.socket.sendall(b"".join(request(*command) for command in commands))
+    unsent = memoryview(b"".join(request(*command) for command in commands))
+    while unsent:  # The timeout of sendall() would apply to the whole pipeline, and not to each wait.
+        unsent = unsent[client.socket.send(unsent):]
     return [client.read() for _ in commands]
 
 

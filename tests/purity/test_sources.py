@@ -18,7 +18,7 @@ PURE_LIBRARIES = {"src/admin/core": "admin_core",
 WRITE_MANUAL = build.DIRECTORY / "src/manual/write_manual"
 FORMAT_SETTINGS = ".clang-format"
 LINT_PARTS = 50
-LINT_CPU_SECONDS = 120
+LINT_CPU_SECONDS = 60
 
 lint = tools.load_script("lint")
 

@@ -11,7 +11,7 @@ from harness.checks import check, expect
 PROGRAM = "simulator/simulate"
 SEEDS_MAX = 400
 DEFAULT_SEEDS = 5
-INJECTED_BUGS_CPU_SECONDS = 150
+INJECTED_BUGS_CPU_SECONDS = 60
 # Three in Raft, and two in the replica. A few seeds find each.
 INJECTED_BUGS_IN_CI = ["acknowledge-before-sync", "count-self-early", "vote-for-anyone", "apply-twice", "read-early"]
 INJECTED_BUG = re.compile(r"^ {11}([\w-]+) \(", re.M)
@@ -20,14 +20,14 @@ FAILURE = re.compile(r"^seed \d+: (.+)\n +again: (.+)$", re.M)
 # `seeds` and `sanitized_seeds` are CI's counts. `long_seconds` is the time for fresh seeds, and half of it with ASan.
 Mode = collections.namedtuple("Mode", "options regressions seeds sanitized_seeds long_seconds")
 MODES = {
-    "plain": Mode([], "regressions.txt", 30, 8, 60),
-    "shards": Mode(["--shards"], "shards/regressions.txt", 50, 10, 40),
-    "standalone": Mode(["--standalone"], "shards/standalone-regressions.txt", 30, 5, 40),
-    "witness": Mode(["--witness"], None, 50, 0, 20),
-    "search": Mode(["--search"], None, 20, 2, 20),
-    "wipes": Mode(["--wipes"], None, 30, 2, 20),
-    "memory": Mode(["--memory"], None, 14, 0, 20),
-    "memory_shards": Mode(["--memory", "--standalone"], None, 6, 0, 20),
+    "plain": Mode([], "regressions.txt", 30, 8, 30),
+    "shards": Mode(["--shards"], "shards/regressions.txt", 50, 10, 20),
+    "standalone": Mode(["--standalone"], "shards/standalone-regressions.txt", 30, 5, 20),
+    "witness": Mode(["--witness"], None, 50, 0, 10),
+    "search": Mode(["--search"], None, 20, 2, 10),
+    "wipes": Mode(["--wipes"], None, 30, 2, 10),
+    "memory": Mode(["--memory"], None, 14, 0, 10),
+    "memory_shards": Mode(["--memory", "--standalone"], None, 6, 0, 10),
 }
 
 

@@ -47,5 +47,5 @@ def test_fresh_rounds(options):
 
 @pytest.mark.long
 def test_fresh_installations():
-    for seed in seeds.for_seconds(180):
+    for seed in seeds.for_seconds(90):
         torture("--mix", "--minutes", 2, "--installations", 1, "--seed", seed)

@@ -523,5 +523,6 @@ def test_three_shards():
     *(pytest.param(functools.partial(three_shards, kind, ["--standalone-pipeline-order", order]), id=f"{name}-{order}")
       for name, kind in (("slots", Slots()), ("whole_databases", WholeDatabases()))
       for order in ("connection", "slot"))])
+@pytest.mark.sampled
 def test_fresh_seeds(start):
     compare(start(), seeds.for_seconds(LONG_SECONDS))

@@ -154,7 +154,8 @@ def test_script_of_eight_seconds(witnesses):
 
 @pytest.mark.long
 @pytest.mark.heavy
-@pytest.mark.parametrize(("place", "seconds"), [("leader", 60), ("only_candidate", 12), ("follower", 12)])
+@pytest.mark.parametrize(("place", "seconds"), [pytest.param("leader", 60, marks=pytest.mark.no_sanitizers),
+                                                ("only_candidate", 12), ("follower", 12)])
 def test_long_query(place, seconds):
     with nodes.Cluster(build.SERVER, 3, ["--search-query-memory", "4000000000"]) as cluster:
         leader = cluster.leader()

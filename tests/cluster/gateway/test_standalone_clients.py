@@ -151,6 +151,7 @@ LONG = [pytest.mark.long, pytest.mark.starts_first]
     pytest.param(LIBRARIES, "connection", True, id="libraries", marks=LONG),
     pytest.param(QUEUES, "connection", True, id="job_queues", marks=LONG),
     pytest.param(("redis-py", "ioredis", "bullmq"), "slot", True, id="slot_order", marks=LONG)])
+@pytest.mark.sampled
 def test_grow_and_shrink(programs, order, is_long):
     if is_long:
         packages.install(build.NPM)

@@ -40,6 +40,7 @@ def numbers(word, text):
 
 @pytest.mark.parametrize("library", [bullmq, sidekiq])
 @pytest.mark.parametrize("size", [80, pytest.param(256, marks=pytest.mark.long)])
+@pytest.mark.sampled
 def test_workers_drain_a_full_queue(library, size):
     with limited("rlimit", [size] * 3) as members:
         add, work = library(members.follower().address[1])
@@ -58,6 +59,7 @@ def test_workers_drain_a_full_queue(library, size):
 
 @pytest.mark.long
 @pytest.mark.parametrize("library, maxmemory", [(bullmq, "0"), (sidekiq, "0"), (sidekiq, "70%")])
+@pytest.mark.sampled
 def test_jobs_of_all_sizes(library, maxmemory):
     """Each node has a worker. Above maxmemory, BullMQ's RPOPLPUSH is refused, as by Redis."""
     with limited("rlimit", [512] * 3, "--maxmemory", maxmemory) as members:

@@ -71,6 +71,7 @@ def try_tracked_keys(node, limit_mb):
     pytest.param(1, 512, 358, ALL_LOADS, 2, THREADS, False, id="one_full_node", marks=pytest.mark.long),
     pytest.param(3, 512, 358, ALL_LOADS, 2, (), False, id="full_follower", marks=pytest.mark.long),
     pytest.param(3, 512, 358, ALL_LOADS, 2, THREADS, True, id="full_leader", marks=pytest.mark.long)])
+@pytest.mark.sampled
 def test_limited(count, limit_mb, maxmemory_mb, loads, scale, options, on_leader):
     """A `scale` of 2 has twice the clients, and all loads at once."""
     cluster = nodes.Cluster(build.SERVER, count, [

@@ -50,6 +50,7 @@ def test_queue_without_consumer(kind):
 
 @pytest.mark.long
 @pytest.mark.parametrize("kind, size, share", [*((kind, 512, 0.85) for kind in KINDS), ("cgroup", 4096, 0.92)])
+@pytest.mark.sampled
 def test_capacity(kind, size, share):
     with limited(kind, [size]) as members:
         client = Connection(members[0])
@@ -76,6 +77,7 @@ def test_pipelined_copies(kind, size):
 @pytest.mark.long
 @sizes(256)
 @pytest.mark.parametrize("maxmemory", ["0", "70%"])
+@pytest.mark.sampled
 def test_values_of_another_size(kind, size, maxmemory):
     with limited(kind, [size], "--maxmemory", maxmemory) as members:
         client = Connection(members[0])

@@ -68,6 +68,7 @@ def data_bytes(node):
 @pytest.mark.parametrize("size_mb", [32, pytest.param(200, marks=pytest.mark.long)])
 @pytest.mark.parametrize("fill", [json_array, pending_entries, long_elements, packed_values, scripts,
                                   pytest.param(consumers, marks=pytest.mark.long)])
+@pytest.mark.sampled
 def test_data_needs_no_second_copy(fill, size_mb):
     """The node is filled without a limit, and then gets one that leaves far less than the data again."""
     cluster = nodes.Cluster(build.SERVER, 1)

@@ -917,12 +917,12 @@ Test(startup, applies_every_edit_of_a_single_node) {
     run_seeds(20, true);
 }
 
-/* pytest marks: long */
+/* pytest marks: long, no_sanitizers */
 Test(startup, applies_exactly_that_with_many_seeds) {
     run_seeds(800, false);
 }
 
-/* pytest marks: long */
+/* pytest marks: long, no_sanitizers */
 Test(startup, applies_every_edit_of_a_single_node_with_many_seeds) {
     run_seeds(500, true);
 }

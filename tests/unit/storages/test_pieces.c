@@ -380,6 +380,8 @@ Test(pieces, streams) {
         check_shape(&shapes[i]);
 }
 
+/* Under ASan, this takes minutes. */
+/* pytest marks: no_sanitizers */
 Test(pieces, consumers_and_groups) {
     static const struct shape shapes[] = {
         {"many consumers", GROUP, "XGROUP CREATECONSUMER k g @", 164000},

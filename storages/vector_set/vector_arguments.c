@@ -39,7 +39,7 @@ bool vector_argument_find(const struct bytes *args, uint32_t count, uint32_t at,
 bool vector_argument_read(struct command_call *call, const struct vector_argument *vector,
                           struct buffer *values) {
     bool is_valid = vector->args != NULL;
-    if (vector->is_blob) buffer_append_bytes(values, vector->args[0]);
+    if (is_valid && vector->is_blob) buffer_append_bytes(values, vector->args[0]);
     for (uint32_t i = 0; is_valid && !vector->is_blob && i < vector->dimension; i++) {
         double value = 0;
         work_add(call->storages, cost_of_parsing(vector->args[i]));

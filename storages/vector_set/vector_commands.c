@@ -77,7 +77,8 @@ static bool encode(struct command_call *call, struct vector_format format,
         return refuse(call, "ERR invalid vector specification: NaN, infinity, or a norm beyond the "
                             "range of a float");
     /* Redis has accepted it, and its distances mean nothing there either. */
-    memset(values, 0, buffers->values.size);
+    for (size_t i = 0; i < dimension; i++)
+        values[i] = 0;
     return format_quantize(format, values, &buffers->bytes, stored);
 }
 

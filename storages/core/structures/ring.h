@@ -18,6 +18,6 @@ static inline void ring_leave(struct ring *ring) {
 
 /* Adds a member that is alone. It is the last one from the owner on. */
 static inline void ring_append(struct ring *owner, struct ring *member) {
-    *member = (struct ring){owner->next == NULL ? owner : owner->previous, owner};
+    *member = (struct ring){owner->previous == NULL ? owner : owner->previous, owner};
     member->previous->next = owner->previous = member;
 }

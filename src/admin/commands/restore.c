@@ -417,7 +417,8 @@ static int run(const struct invocation *invocation) {
         char host[HOST_SIZE] = "HOST";
         gethostname(host, sizeof(host) - 1);
         history_advise_pipe(invocation, host,
-                            "there is no set-up directory here, and no --url or admin socket");
+                            "there is no set-up directory here, and no --url or admin socket. For "
+                            "a node that has no set-up, add --url redis://localhost");
     }
     catch_signals();
     const char *file = is_history ? NULL : dump_find(invocation->arguments[0]);

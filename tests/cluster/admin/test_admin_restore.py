@@ -287,7 +287,8 @@ def test_undo_on_a_setup():
         ssh = f'ssh() {{ shift; cd {scope.directory()}; "$@"; }}; '
         return subprocess.run(["bash", "-c", ssh + command], cwd=directory, capture_output=True, text=True, check=False,
                               env={**setup.environment, "PATH": f"{os.path.dirname(PROGRAM)}:{os.environ['PATH']}"})
-    refusal = expect_run(shell("hamok restore --before-flush", scope.directory()), 1, "no set-up directory")
+    refusal = expect_run(shell("hamok restore --before-flush", scope.directory()), 1, "no set-up directory",
+                         "add --url")
     pipe = re.search("run: (ssh .*)", refusal.stderr)[1]
     expect_run(shell(pipe + " --yes", os.path.dirname(setup.path)), 0, "removed 1 keys")
     expect(setup.run("cli", "-h", "b.example", "GET", "old").stdout, "1\n", "the data")

@@ -1,5 +1,5 @@
 project('hamok', 'c',
-  version: '0.24.0', # The second number is the feature level (src/server/os/version.c).
+  version: '0.25.0', # The second number is the feature level (src/server/os/version.c).
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: ['c_std=gnu17', 'buildtype=release', 'debug=true', 'warning_level=2', 'b_ndebug=false'])

@@ -62,7 +62,7 @@ def test_upgrade(prepared):
     site.expect("a", "hamok cli SET upgraded no", "OK")
 
     def is_raised(machine):
-        return "All members support peer protocol version 24" in machine.log()
+        return "All members support peer protocol version 25" in machine.log()
 
     newer = changed_package(package, work, "next", "")
     for name in sorted("abc", key=lambda name: "raft_role:leader" in

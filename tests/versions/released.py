@@ -43,11 +43,12 @@ RELEASES = (
     ("966e146d2eb665dc31183f15d4a1e2c7dcfd8b6d", 21),
     ("74968c4cca3453944cc9155d6a6ca7e45b9a523d", 22),
     ("d04f3b03f02447e74c24490d9373edd605e4fe41", 23),
+    ("7965ca1056ac5884bb9f2d9cb5928a02052e4d15", 24),
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)
 # Running clusters are upgraded only from these. The others have recorded the directories of the levels in between.
-PUBLISHED = ("28c461f", "a82b1c9", "6e87958", "966e146", "74968c4", "d04f3b0")
+PUBLISHED = ("28c461f", "a82b1c9", "6e87958", "966e146", "74968c4", "d04f3b0", "7965ca1")
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SERVER = "src/server/hamok-server"
 FETCH_SECONDS = 120

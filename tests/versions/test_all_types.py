@@ -64,7 +64,7 @@ def restart(members, node, program):
 
 
 def await_level(members):
-    await_fact(lambda: all("support peer protocol version 24" in node.log() for node in members), "the level rises")
+    await_fact(lambda: all("support peer protocol version 25" in node.log() for node in members), "the level rises")
 
 
 @pytest.mark.long

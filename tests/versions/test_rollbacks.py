@@ -133,7 +133,7 @@ def upgrade(order, writers, before_each=lambda: None):
         verify(order)
         restart(node, build.SERVER)
     for node in order:
-        wait_until(lambda node=node: "support peer protocol version 24" in node.log(), "the new level", order)
+        wait_until(lambda node=node: "support peer protocol version 25" in node.log(), "the new level", order)
     restart(first, build.SERVER, signal.SIGKILL)
     verify(order)
 

@@ -51,7 +51,7 @@ class Upgrade:
             group.restart(node)
             self.count_as_cluster_client(f"after the upgrade of {node.address}")
         for node in group:
-            wait_until(lambda node=node: "support peer protocol version 24" in node.log(), "the new level", group)
+            wait_until(lambda node=node: "support peer protocol version 25" in node.log(), "the new level", group)
 
     def mixed(self):
         """Only the second shard is new."""

@@ -14,7 +14,7 @@
 /* Versions of the peer protocol, which the handshake agrees upon; docs/internals/versioning.md
  * tells what each one brought. Neighbours work together: what a release speaks, the next one
  * speaks, too. */
-enum { PEER_PROTOCOL_OLDEST = 2, PEER_PROTOCOL_NEWEST = 24 };
+enum { PEER_PROTOCOL_OLDEST = 2, PEER_PROTOCOL_NEWEST = 25 };
 
 enum { FRAME_HEADER_SIZE = 16 };
 

@@ -116,5 +116,16 @@ enum storages_level {
     LEVEL_OF_SPARE_ROOM = 24,      /* edited strings count in size classes; holes follow the room */
     LEVEL_OF_VECTOR_SETS = 24,     /* the module vectorset */
     LEVEL_OF_UNTOUCHED_PAGES = 24, /* the memory limit names what only RLIMIT_DATA counts */
-    LEVEL_NEWEST = LEVEL_OF_SCRIPT_USES,
+    LEVEL_OF_LOANS = 25,           /* a popped element is lent until the client's node takes it */
+    LEVEL_OF_WHOLE_UNITS = 25,     /* a unit that a limit stops leaves no writes */
+    LEVEL_OF_INDEX_READS = 25,     /* a follower's request may confirm the leader for its read */
+    LEVEL_OF_ONE_CLUSTER = 25,     /* a handshake shows that a listed node is in another cluster */
+    LEVEL_OF_ONE_VERSION = 25,     /* redis-compatibility also sets the reported version */
+    LEVEL_OF_SAFE_SCRIPTS = 25,    /* scripts always follow rename-command and the slot rules */
+    LEVEL_OF_LASTING_RELAY = 25,   /* messages for other shards survive a change of leader */
+    LEVEL_OF_WHOLE_COMMANDS = 25,  /* the standalone port splits commands only on request */
+    LEVEL_OF_TRUE_FIGURES = 25,    /* INFO and OBJECT IDLETIME return no constants in scripts */
+    LEVEL_OF_TABLE_STAMPS = 25,    /* a scan notices that its table was replaced */
+    LEVEL_OF_FIXED_NUMBERS = 25,   /* a function cannot assign to a number of its library */
+    LEVEL_NEWEST = LEVEL_OF_LOANS,
 };

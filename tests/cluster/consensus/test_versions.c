@@ -8,7 +8,7 @@
 
 #include "tests/harness/harness.h"
 
-enum { NODES = 3, NEWEST = 24 /* of the peer protocol */ };
+enum { NODES = 3, NEWEST = 25 /* of the peer protocol */ };
 static const char *const older[] = {"--raft-peer-protocol", "2", NULL};
 static const char *const released[] = {"--raft-peer-protocol", "3", NULL};
 static const char *const newer[] = {NULL};

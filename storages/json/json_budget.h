@@ -12,6 +12,7 @@ struct json_budget {
     bool (*permits)(struct json_budget *budget, uint64_t bytes);
     /* Called for an unsupported regular expression, and may set `work` to 0. NULL is allowed. */
     void (*refuse_pattern)(struct json_budget *budget);
+    bool has_fixed_limits; /* for a search document, below LEVEL_OF_LARGE_DOCUMENTS */
 };
 
 static inline bool json_spend(struct json_budget *budget, uint64_t units) {

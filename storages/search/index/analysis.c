@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "storages/core/keyspace/item.h"
+#include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/search/index/layout.h"
 #include "storages/search/index/postings.h"
@@ -12,16 +13,19 @@ enum { FIRST_SLOTS = 32, KEPT_UNITS_MAX = 200000, NONE = UINT32_MAX };
 enum { UNITS_PER_KEY = 60, UNITS_PER_VALUE = 8, UNITS_PER_WORD = 30, UNITS_PER_STEM = 80 };
 enum { BYTES_PER_TERM = 128, BYTES_PER_OCCURRENCE = 4, BYTES_PER_VALUE = 64, BYTES_PER_KEY = 128 };
 
-_Static_assert(4 * ANALYSIS_VALUES_MAX <= RUN_END_MASK, "a position has four words");
-_Static_assert(ANALYSIS_READ_MEMORY_MAX / sizeof(struct document_value) * POSITION_GAP <
-                   UINT32_MAX - ANALYSIS_VALUES_MAX,
-               "positions fit");
+#ifdef HAMOK_TINY_LIMITS
+enum { UNASKED_BYTES = 64 << 10 };
+#else
+enum { UNASKED_BYTES = 4 << 20 }; /* of temporary memory */
+#endif
+/* Below this, the numbers of values, terms and occurrences fit in 32 bits, and so do positions. */
+static const uint64_t temporary_bytes_max = 16ull << 30;
 
 struct term {
-    uint32_t hash, dictionary;
-    uint32_t offset, size; /* in `texts` */
-    uint32_t first, last;  /* in `occurrences`, or NONE */
-    uint32_t stem;         /* of a word: a term, possibly itself; NONE while it is unknown */
+    size_t offset; /* in `texts` */
+    uint32_t size, hash, dictionary;
+    uint32_t first, last; /* in `occurrences`, or NONE */
+    uint32_t stem;        /* of a word: a term, possibly itself; NONE while it is unknown */
     uint32_t frequency;
 };
 
@@ -30,10 +34,21 @@ struct linked_occurrence {
     uint32_t next;
 };
 
-static void reject(struct analysis *analysis, const char *problem) {
-    analysis->status = DOCUMENT_INVALID;
-    analysis->problem = problem;
-    analysis->problem_field = SCHEMA_NO_FIELD;
+/* Whether the analysis may go on after it has used so much temporary memory. Its buffers double, so
+ * they may take three times as much before the next call of the host. */
+static bool may_use(struct analysis *analysis, uint64_t bytes) {
+    if (LIKELY(bytes <= analysis->permitted_bytes)) return true;
+    struct search_host *host = analysis->host;
+    if (bytes <= temporary_bytes_max &&
+        (host == NULL || host->may_grow == NULL || host->may_grow(host, 2 * bytes))) {
+        analysis->permitted_bytes = bytes + bytes / 2;
+        if (analysis->permitted_bytes > temporary_bytes_max)
+            analysis->permitted_bytes = temporary_bytes_max;
+        return true;
+    }
+    analysis->status = DOCUMENT_EXHAUSTED;
+    analysis->refused_bytes = bytes <= temporary_bytes_max ? 3 * bytes : UINT64_MAX / 4;
+    return false;
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -43,7 +58,7 @@ bool analysis_has_type(const struct schema *schema, const struct item *item) {
 }
 
 static bool permits(struct json_budget *budget, uint64_t bytes) {
-    if (bytes > ANALYSIS_READ_MEMORY_MAX) budget->work = 0;
+    if (!may_use((struct analysis *)budget, bytes)) budget->work = 0;
     return budget->work > 0;
 }
 
@@ -75,23 +90,11 @@ static void measure_values(struct analysis *analysis, const struct search_index 
         if (field->type == SCHEMA_VECTOR) analysis->value_bytes += value->vector.size;
         analysis->vector_count += field->type == SCHEMA_VECTOR;
         if (has_terms(field)) analysis->value_bytes += value->text.size;
-        if (analysis->value_bytes > ANALYSIS_BYTES_MAX) {
-            reject(analysis, "The indexed values of the document exceed 16 MiB");
-            return;
-        }
         if (has_terms(field)) fingerprint = hash_bytes(value->text, fingerprint);
     }
     analysis->fingerprint = fingerprint;
     analysis->units +=
         (uint64_t)document->value_count * UNITS_PER_VALUE + analysis->value_bytes / 16;
-}
-
-/* Returns false if the document has too many. */
-static bool count_values(struct analysis *analysis, uint32_t count) {
-    analysis->value_count += count;
-    if (analysis->value_count <= ANALYSIS_VALUES_MAX) return true;
-    reject(analysis, "The document has more than 262144 words, tags, numbers and vectors");
-    return false;
 }
 
 void analysis_read(struct analysis *analysis, const struct search_index *index,
@@ -106,23 +109,23 @@ void analysis_read(struct analysis *analysis, const struct search_index *index,
     if (!analysis_has_type(schema, item)) return;
 
     struct document *document = &analysis->document;
-    struct json_budget budget = {ANALYSIS_READ_UNITS_MAX, permits};
-    analysis->status =
-        document_read(document, schema, storages, item, storages_now_ms(storages), &budget);
+    analysis->budget = (struct json_budget){UINT64_MAX, permits};
+    analysis->host = storages->search_host;
+    analysis->permitted_bytes = UNASKED_BYTES;
+    analysis->status = document_read(document, schema, storages, item, storages_now_ms(storages),
+                                     &analysis->budget);
     analysis->problem = document->problem;
     analysis->problem_field = document->problem_field;
-    analysis->units += ANALYSIS_READ_UNITS_MAX - budget.work;
+    if (analysis->status == DOCUMENT_EXHAUSTED) return;
+    analysis->units += UINT64_MAX - analysis->budget.work;
     if (analysis->status != DOCUMENT_FOREIGN || schema->filter != NULL) {
         analysis->expiry_ms[0] = document->span_ms;
         analysis->expiry_ms[1] = document->date_ms;
     }
-    if (analysis->status == DOCUMENT_EXHAUSTED)
-        reject(analysis, "Finding the indexed values of the document takes too long");
-    if (analysis->status == DOCUMENT_VALID) measure_values(analysis, index);
     if (analysis->status != DOCUMENT_VALID) return;
+    measure_values(analysis, index);
     collect_runs(analysis, schema, SCHEMA_NUMERIC | SCHEMA_GEO);
     collect_runs(analysis, schema, SCHEMA_VECTOR);
-    count_values(analysis, 0);
 }
 
 /* --- terms ------------------------------------------------------------------------------------ */
@@ -170,7 +173,7 @@ static uint32_t add_term(struct analysis *analysis, uint32_t dictionary, struct 
             return *slot_at(analysis, at);
     }
     struct term term = {
-        hash, dictionary, (uint32_t)analysis->texts.size, (uint32_t)text.size, NONE, NONE, NONE, 0};
+        analysis->texts.size, (uint32_t)text.size, hash, dictionary, NONE, NONE, NONE, 0};
     buffer_append(&analysis->terms, &term, sizeof(term));
     buffer_append_bytes(&analysis->texts, text);
     *slot_at(analysis, at) = analysis->term_count++;
@@ -206,13 +209,20 @@ static void add_word(struct analysis *analysis, const struct search_index *index
     if (stem != number) add_occurrence(analysis, stem, field, index->stem_weights);
 }
 
+/* Counts a word or a tag. Returns false if there is no memory for it. */
+static bool count_value(struct analysis *analysis) {
+    analysis->value_count++;
+    return may_use(analysis, analysis->scratch.size + analysis->terms.size + analysis->slots.size +
+                                 analysis->texts.size + analysis->occurrences.size);
+}
+
 static void add_text(struct analysis *analysis, const struct search_index *index,
                      const struct schema_field *field, struct bytes text) {
-    if (text.size == 0 && field->options & SCHEMA_INDEXEMPTY && count_values(analysis, 1)) {
+    if (text.size == 0 && field->options & SCHEMA_INDEXEMPTY && count_value(analysis)) {
         add_word(analysis, index, field, text);
         analysis->position++;
     }
-    while (text_next_word(&text, &analysis->scratch) && count_values(analysis, 1)) {
+    while (text_next_word(&text, &analysis->scratch) && count_value(analysis)) {
         struct bytes word = buffer_bytes(&analysis->scratch);
         if (analyzer_is_stop_word(index->analyzer, word)) continue;
         add_word(analysis, index, field, word);
@@ -224,7 +234,7 @@ static void add_text(struct analysis *analysis, const struct search_index *index
 
 static void add_tags(struct analysis *analysis, const struct schema_field *field,
                      uint32_t dictionary, struct bytes text) {
-    while (text_next_tag(&text, field, &analysis->scratch) && count_values(analysis, 1))
+    while (text_next_tag(&text, field, &analysis->scratch) && count_value(analysis))
         add_term(analysis, dictionary, buffer_bytes(&analysis->scratch));
 }
 
@@ -240,6 +250,7 @@ static void add_missing_fields(struct analysis *analysis, const struct schema *s
 void analysis_find_terms(struct analysis *analysis, const struct search_index *index) {
     if (analysis->status != DOCUMENT_VALID) return;
     analysis->terms.size = analysis->position = analysis->top_frequency = 0;
+    analysis->permitted_bytes = UNASKED_BYTES;
     resize_slots(analysis, FIRST_SLOTS);
     for (uint32_t i = 0; i < analysis->document.value_count && analysis->status == DOCUMENT_VALID;
          i++) {
@@ -247,8 +258,10 @@ void analysis_find_terms(struct analysis *analysis, const struct search_index *i
         const struct schema_field *field = &index->schema->fields[value->field];
         if (!has_terms(field)) continue;
         struct bytes text = value->text.size == 0 ? BYTES("") : value->text;
+        if (!may_use(analysis, text.size)) return; /* It may be one word. */
         if (field->type == SCHEMA_TEXT) {
-            if (i > 0 && value[-1].field == value->field) analysis->position += POSITION_GAP;
+            if (i > 0 && value[-1].field == value->field && analysis->position < UINT32_MAX / 2)
+                analysis->position += POSITION_GAP;
             add_text(analysis, index, field, text);
         } else {
             add_tags(analysis, field, value->field, text);
@@ -256,7 +269,7 @@ void analysis_find_terms(struct analysis *analysis, const struct search_index *i
         analysis->units += text.size;
     }
     add_missing_fields(analysis, index->schema);
-    analysis->units += (uint64_t)analysis->value_count * UNITS_PER_WORD;
+    analysis->units += analysis->value_count * UNITS_PER_WORD;
 }
 
 bool analysis_is_stored(const struct analysis *analysis) {
@@ -290,7 +303,8 @@ uint64_t analysis_growth(const struct analysis *analysis, const struct search_in
 }
 
 void analysis_trim(struct analysis *analysis) {
-    if (analysis->units > KEPT_UNITS_MAX) analysis_clear(analysis);
+    if (analysis->units > KEPT_UNITS_MAX || analysis->status == DOCUMENT_EXHAUSTED)
+        analysis_clear(analysis);
 }
 
 void analysis_clear(struct analysis *analysis) {

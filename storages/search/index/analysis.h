@@ -1,18 +1,9 @@
 /* analysis.h: one key, read and split into terms, before an index is changed.
  *
- * A key beyond one of the limits is an invalid document. They depend only on the schema and the
- * key's contents, so all nodes agree. */
+ * A document may have any size. The temporary memory grows with it, so the host is asked for it. */
 #pragma once
 
 #include "storages/search/index/index.h"
-
-enum {
-    /* Words with stop words, tags, numbers, positions and vectors, over all fields. */
-    ANALYSIS_VALUES_MAX = 1 << 18,
-    ANALYSIS_BYTES_MAX = 16 << 20,       /* of texts, tags and vectors, over all fields */
-    ANALYSIS_READ_UNITS_MAX = 80000000,  /* for finding the values and evaluating FILTER */
-    ANALYSIS_READ_MEMORY_MAX = 64 << 20, /* likewise */
-};
 
 /* The values of one NUMERIC, GEO or VECTOR field. */
 struct analysis_run {
@@ -22,10 +13,12 @@ struct analysis_run {
 
 /* Zeroed: empty. It can be reused, and borrows from the key until that changes. */
 struct analysis {
+    struct json_budget budget; /* private; first, for its callback */
     struct document document;
-    enum document_status status; /* never DOCUMENT_EXHAUSTED */
+    enum document_status status; /* DOCUMENT_EXHAUSTED: the host has refused the memory */
+    uint64_t refused_bytes;      /* with that status */
     const char *problem;         /* with DOCUMENT_INVALID */
-    uint32_t problem_field;      /* likewise; SCHEMA_NO_FIELD if it concerns the whole key */
+    uint32_t problem_field;      /* likewise */
     int64_t expiry_ms[2];        /* when the key must be read again */
     uint64_t units;              /* the work of both steps */
 
@@ -39,7 +32,9 @@ struct analysis {
     uint32_t length, top_frequency, term_count;
 
     /* Private. */
-    uint32_t value_count, position;
+    struct search_host *host;
+    uint64_t value_count, permitted_bytes;
+    uint32_t position;
     struct buffer terms, slots, texts, occurrences, scratch;
 };
 
@@ -49,7 +44,7 @@ bool analysis_has_type(const struct schema *schema, const struct item *item);
 /* The first step, which takes no time for each word. The item may be NULL. */
 void analysis_read(struct analysis *analysis, const struct search_index *index,
                    const struct storages *storages, const struct item *item);
-/* The second step, which finds the terms of a valid document. It may make it invalid. */
+/* The second step, which finds the terms of a valid document. It may exhaust the memory too. */
 void analysis_find_terms(struct analysis *analysis, const struct search_index *index);
 
 /* Whether an index stores anything about the key. */

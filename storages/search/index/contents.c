@@ -342,8 +342,9 @@ static struct indexed_key *create_key(struct search_index *index, struct bytes n
     for (uint32_t i = 0, end = 0; i < key->run_count; i++) {
         uint32_t field = analysis_run_at(analysis, i)->values[0].field;
         end += word_count_of(index, analysis_run_at(analysis, i));
-        indexed_key_runs(key)[i] =
-            run_name(field, type_of(index, field) == SCHEMA_VECTOR) << RUN_END_BITS | end;
+        char *at = indexed_key_run_address(key, i);
+        store_u32(at, end);
+        store_u16(at + 4, (uint16_t)run_name(field, type_of(index, field) == SCHEMA_VECTOR));
     }
     return key;
 }
@@ -405,6 +406,7 @@ static uint64_t link_key(struct search_index *index, struct indexed_key *key,
         }
     }
     if (has_invalid_field(index, key)) index->fields[key->problem_field].invalid_keys++;
+    index->costly_keys += indexed_key_is_costly(key);
     index->total_length += key->length;
     index->record_count += key->term_count;
     return units + add_terms(index, key, analysis);
@@ -421,6 +423,7 @@ static uint64_t unlink_key(struct search_index *index, struct indexed_key *key) 
                      : change_numbers(index, key->id, run, tree_remove);
     }
     if (has_invalid_field(index, key)) index->fields[key->problem_field].invalid_keys--;
+    index->costly_keys -= indexed_key_is_costly(key);
     index->total_length -= key->length;
     index->record_count -= key->term_count;
     return units + remove_terms(index, key);

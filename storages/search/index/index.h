@@ -145,3 +145,7 @@ struct analyzer *index_analyzer(const struct search_index *index);
 const struct synonym_map *index_synonyms(const struct search_index *index);
 /* After FT.ALTER, the fields from this one on are incomplete until the scan has ended. */
 uint32_t index_complete_fields(const struct search_index *index);
+
+/* Whether a key is missing only because it exceeds the limits of document_read(). If so, *name is
+ * one such key. */
+bool index_omits_key(const struct search_index *index, struct bytes *name);

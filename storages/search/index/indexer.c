@@ -22,6 +22,8 @@ enum {
     UNITS_PER_CONTENTS = 2000,
     NAME_BYTES_PER_UNIT = 8,
 };
+/* The estimate is charged for every marked key, so one huge document must not raise it much. */
+enum { GROWTH_SAMPLE_MAX = 16 << 20 };
 /* Estimates until there are measurements. */
 enum { GUESSED_UNITS = 400, GUESSED_FIELD_UNITS = 150, GUESSED_TEXT_UNITS = 8000 };
 
@@ -197,6 +199,7 @@ void indexer_destroy(struct indexer *indexer) {
     move_to_queue(indexer, QUEUE_IDLE);
     set_figures(indexer, (uint64_t[FIGURES]){0});
     schema_release(indexer->schema);
+    buffer_clear(&indexer->refused_name);
     memory_release(indexer);
 }
 
@@ -250,31 +253,46 @@ static bool ask_host(const struct indexer *indexer, uint64_t bytes) {
     return permits == NULL || permits(host, bytes);
 }
 
+static uint64_t size_of_refused_key(const struct indexer *indexer) {
+    const struct item *item =
+        table_get(keys_of(indexer->indexing), buffer_bytes(&indexer->refused_name));
+    return item == NULL ? 0 : keyspace_logical_size(indexer->indexing->storages, item);
+}
+
 /* The next attempt needs a quarter more room than the last one had, or fewer keys in proportion. So
- * the attempts are few, and there is none while nothing changes. */
+ * the attempts are few, and there is none while nothing changes. The refused key alone may have
+ * been too large, so its need counts only while it has half of its size. */
 void indexer_retry(struct indexer *indexer) {
     if (indexer->state != INDEX_OUT_OF_MEMORY) return;
-    double wanted = 1.25 * (double)indexer->refused_memory;
+    bool has_key = size_of_refused_key(indexer) >= indexer->refused_size / 2;
+    double wanted = 1.25 * (double)(indexer->refused_memory + has_key * indexer->refused_bytes);
     uint32_t keys = table_size(keys_of(indexer->indexing));
     if (keys < indexer->refused_keys) wanted *= (double)keys / (double)indexer->refused_keys;
     if (ask_host(indexer, (uint64_t)wanted + CREDIT_STEP)) indexer_rebuild(indexer);
 }
 
-/* If the host refuses and nothing else can be freed, this frees the index. A part of the credit is
- * kept for what the estimates omit: a key may split the nodes of trees, or make a table grow. */
-static bool reserve(struct indexer *indexer, uint64_t bytes) {
-    if (bytes + CREDIT_STEP / 4 <= indexer->credit) return true;
-    bytes += CREDIT_STEP;
-    if (ask_host(indexer, bytes)) {
-        indexer->credit = bytes;
-        return true;
-    }
+/* The host has no memory for the newest mark. Frees the index, unless something else can be freed.
+ * Returns false. */
+static bool give_up(struct indexer *indexer, uint64_t bytes) {
     if (indexer->indexing->dropped.parts != NULL) return false;
-    indexer->refused_memory = contents_memory(indexer->contents) + bytes;
+    indexer->refused_memory = contents_memory(indexer->contents) + CREDIT_STEP;
     indexer->refused_keys = table_size(keys_of(indexer->indexing));
+    indexer->refused_name.size = 0;
+    buffer_append_bytes(&indexer->refused_name, mark_name(marks_peek(&indexer->marks, 0)));
+    indexer->refused_size = size_of_refused_key(indexer);
+    indexer->refused_bytes = bytes;
     discard_contents(indexer);
     indexer->state = INDEX_OUT_OF_MEMORY;
     return false;
+}
+
+/* A part of the credit is kept for what the estimates omit: a key may split the nodes of trees, or
+ * make a table grow. */
+static bool reserve(struct indexer *indexer, uint64_t bytes) {
+    if (bytes + CREDIT_STEP / 4 <= indexer->credit) return true;
+    if (!ask_host(indexer, bytes + CREDIT_STEP)) return give_up(indexer, bytes);
+    indexer->credit = bytes + CREDIT_STEP;
+    return true;
 }
 
 /* --- marking ---------------------------------------------------------------------------------- */
@@ -439,6 +457,7 @@ static bool update_key(struct indexer *indexer, const struct mark *mark, uint64_
     }
     analysis_find_terms(analysis, contents);
     *units += analysis->units;
+    if (analysis->status == DOCUMENT_EXHAUSTED) return give_up(indexer, analysis->refused_bytes);
     if (analysis_is_stored(analysis) &&
         !reserve(indexer, analysis_growth(analysis, contents) + name.size))
         return false;
@@ -465,7 +484,9 @@ static uint64_t index_marks(struct indexer *indexer, uint64_t units) {
         if (memory > before) indexer->credit -= smaller(indexer->credit, memory - before);
         if (memory < before) done += (before - memory) / BYTES_PER_RELEASE * UNITS_PER_RELEASE;
         update_average(&indexer->key_units, (double)key_units);
-        update_average(&indexer->key_growth, (double)memory - (double)before);
+        double growth = (double)memory - (double)before;
+        update_average(&indexer->key_growth,
+                       growth < GROWTH_SAMPLE_MAX ? growth : GROWTH_SAMPLE_MAX);
     }
     return done;
 }

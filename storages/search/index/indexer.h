@@ -77,6 +77,8 @@ struct indexer {
     bool was_built;  /* it has been ready since it was last empty */
     uint64_t credit; /* bytes that the host has granted, and that are still unused */
     uint64_t refused_memory, refused_keys; /* its size and the database's at the last refusal */
+    struct buffer refused_name;            /* of the key that was being indexed then */
+    uint64_t refused_size, refused_bytes;  /* its logical size, and what it needed */
 
     double key_units, key_growth; /* moving averages for a mark */
     uint64_t units_done;

@@ -19,7 +19,7 @@ enum { STORED_STATUSES = DOCUMENT_VALID + 1 };
  * expiry may make it pass the FILTER. After the name, and aligned to 8 bytes, a valid key has:
  *
  *     words    32 bits each: the doubles of all fields, and then the slots of all vectors
- *     runs     32 bits each, in rising order: the field's run_name(), and the end of its words
+ *     runs     48 bits each, in rising order: the end of its words (32), and the field's run_name()
  *     terms    48 bits each: the addresses of the posting lists that contain the document */
 struct indexed_key {
     document_id id;
@@ -30,7 +30,7 @@ struct indexed_key {
     int64_t expiry_ms[2];
     union {
         float score;            /* if valid */
-        uint32_t problem_field; /* if invalid; or SCHEMA_NO_FIELD */
+        uint32_t problem_field; /* if invalid */
     };
     uint32_t length, top_frequency;
     uint32_t name_size, word_count, term_count;
@@ -39,7 +39,7 @@ struct indexed_key {
     char name[];
 };
 
-enum { RUN_END_BITS = 21, RUN_END_MASK = (1 << RUN_END_BITS) - 1, TERM_ADDRESS_SIZE = 6 };
+enum { RUN_SIZE = 6, TERM_ADDRESS_SIZE = 6 };
 
 struct indexed_field {
     struct tree tree; /* TAG: its dictionary; NUMERIC and GEO: (number_key(), document) */
@@ -59,7 +59,8 @@ struct search_index {
     struct tree dictionaries[SHARED_DICTIONARIES];
     document_id last_id;
     uint64_t total_length, term_count, record_count;
-    uint64_t memory; /* without the table and the vectors */
+    uint64_t costly_keys; /* invalid ones whose problem is document_too_costly */
+    uint64_t memory;      /* without the table and the vectors */
     uint64_t vector_memory;
     uint64_t unlinked_vectors;
     uint32_t graph_count, graphs_with_work;
@@ -96,25 +97,29 @@ static inline struct bytes indexed_key_name(const struct indexed_key *key) {
     return bytes_of(key->name, key->name_size);
 }
 
+static inline bool indexed_key_is_costly(const struct indexed_key *key) {
+    return key->status == DOCUMENT_INVALID && key->problem == document_too_costly;
+}
+
 static inline size_t indexed_key_words_offset(const struct indexed_key *key) {
     return (offsetof(struct indexed_key, name) + key->name_size + 7) & ~(size_t)7;
 }
 
 static inline size_t indexed_key_size(const struct indexed_key *key) {
-    return indexed_key_words_offset(key) + (key->word_count + key->run_count) * sizeof(uint32_t) +
-           (size_t)key->term_count * TERM_ADDRESS_SIZE;
+    return indexed_key_words_offset(key) + key->word_count * sizeof(uint32_t) +
+           (size_t)key->run_count * RUN_SIZE + (size_t)key->term_count * TERM_ADDRESS_SIZE;
 }
 
 static inline uint32_t *indexed_key_words(const struct indexed_key *key) {
     return (uint32_t *)((uintptr_t)key + indexed_key_words_offset(key));
 }
 
-static inline uint32_t *indexed_key_runs(const struct indexed_key *key) {
-    return indexed_key_words(key) + key->word_count;
+static inline char *indexed_key_run_address(const struct indexed_key *key, uint32_t number) {
+    return (char *)(indexed_key_words(key) + key->word_count) + (size_t)number * RUN_SIZE;
 }
 
 static inline char *indexed_key_term_address(const struct indexed_key *key, uint32_t number) {
-    return (char *)(indexed_key_runs(key) + key->run_count) + (size_t)number * TERM_ADDRESS_SIZE;
+    return indexed_key_run_address(key, key->run_count) + (size_t)number * TERM_ADDRESS_SIZE;
 }
 
 static inline struct postings *indexed_key_term(const struct indexed_key *key, uint32_t number) {
@@ -133,10 +138,10 @@ struct run {
 };
 
 static inline struct run indexed_key_run(const struct indexed_key *key, uint32_t number) {
-    const uint32_t *runs = indexed_key_runs(key);
-    uint32_t name = runs[number] >> RUN_END_BITS;
-    uint32_t start = number == 0 ? 0 : runs[number - 1] & RUN_END_MASK;
-    uint32_t words = (runs[number] & RUN_END_MASK) - start;
+    const char *at = indexed_key_run_address(key, number);
+    uint32_t name = load_u16(at + 4);
+    uint32_t start = number == 0 ? 0 : load_u32(at - RUN_SIZE);
+    uint32_t words = load_u32(at) - start;
     return (struct run){.field = name % SCHEMA_FIELDS_MAX,
                         .count = name < SCHEMA_FIELDS_MAX ? words / 2 : words,
                         .slots = indexed_key_words(key) + start};
@@ -144,9 +149,9 @@ static inline struct run indexed_key_run(const struct indexed_key *key, uint32_t
 
 /* The count is 0 if the field has no value. */
 static inline struct run indexed_key_find_run(const struct indexed_key *key, uint32_t name) {
-    const uint32_t *runs = indexed_key_runs(key);
     for (uint32_t low = 0, high = key->run_count; low < high;) {
-        uint32_t middle = (low + high) / 2, found = runs[middle] >> RUN_END_BITS;
+        uint32_t middle = (low + high) / 2,
+                 found = load_u16(indexed_key_run_address(key, middle) + 4);
         if (found == name) return indexed_key_run(key, middle);
         if (found < name)
             low = middle + 1;

@@ -185,3 +185,12 @@ const struct synonym_map *index_synonyms(const struct search_index *index) {
 uint32_t index_complete_fields(const struct search_index *index) {
     return index->complete_fields;
 }
+
+bool index_omits_key(const struct search_index *index, struct bytes *name) {
+    if (LIKELY(index->costly_keys == 0)) return false;
+    struct tree_position at = tree_first(&index->by_id[DOCUMENT_INVALID]);
+    while (!indexed_key_is_costly(tree_at(at)->pointer))
+        at = tree_next(at);
+    *name = indexed_key_name(tree_at(at)->pointer);
+    return true;
+}

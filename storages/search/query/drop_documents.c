@@ -29,6 +29,7 @@ static bool permits(struct json_budget *budget, uint64_t bytes) {
 static bool is_document(struct scan *scan, struct document *document, const struct schema *schema,
                         const struct item *item) {
     struct command_call *call = scan->call;
+    scan->budget.has_fixed_limits = call->storages->level < LEVEL_OF_LARGE_DOCUMENTS;
     uint64_t granted = scan->budget.work = work_left(call);
     enum document_status status = granted == 0 ? DOCUMENT_EXHAUSTED
                                                : document_read(document, schema, call->storages,

@@ -158,10 +158,23 @@ void query_note_use(struct command_call *call, const struct schema *schema) {
         schemas_extras(call->storages, schema)->has_unreported_query = true;
 }
 
+static bool refuse_incomplete(struct query_access *access, struct command_call *call,
+                              struct bytes key) {
+    struct bytes name = access->schema->name;
+    reply_error_format(call->reply,
+                       "ERR the paths or the FILTER of the index '%.*s' need too much work or "
+                       "memory for the key '%.*s': simplify them, or change or delete that key",
+                       shown_size(name), name.data, shown_size(key), key.data);
+    finish(access, call, QUERY_ANSWERED);
+    return false;
+}
+
 bool query_begin(struct query_access *access, struct command_call *call) {
     if (!open_index(access, call, false)) return false;
     query_note_use(call, access->schema);
     if (access->state != INDEX_READY) return refuse(access, call);
+    struct bytes omitted;
+    if (index_omits_key(access->index, &omitted)) return refuse_incomplete(access, call, omitted);
     access->complete_fields = index_complete_fields(access->index);
     for (uint32_t i = access->complete_fields; i < access->schema->field_count; i++) {
         const struct schema_field *field = &access->schema->fields[i];

@@ -2,7 +2,8 @@
  *
  * Paths and filters can need far more work and memory than the key's size suggests. So a reading
  * has limits of its own, within those of the caller's budget. They depend on the key alone: a key
- * that exceeds them is invalid on every node, whatever budget the node reads it with. */
+ * that exceeds them is invalid on every node, whatever budget the node reads it with. Any number of
+ * fields may use the same part of a key, so each field gets the amounts per byte again. */
 #include "storages/search/schema/document.h"
 
 #include <float.h>
@@ -27,11 +28,15 @@ enum {
 };
 enum { COST_OF_KEY = 10, COST_OF_FIELD = 4, COST_OF_VALUE = 4, COST_OF_LANGUAGE = 60 };
 
+const char document_too_costly[] =
+    "The paths or the FILTER need too much work or memory for this key";
+
 struct reading {
     struct json_budget budget; /* first, for permits() */
     struct json_budget *callers_budget;
-    uint64_t granted;                       /* the budget's work at the start */
+    uint64_t granted;                       /* of the caller's work */
     uint64_t held, permitted, memory_limit; /* bytes, as if every JSON string were copied */
+    uint64_t field_work, field_memory;      /* the least that is left when a field begins */
 
     struct document *document;
     const struct schema *schema;
@@ -72,6 +77,18 @@ static inline bool hold(struct reading *reading, uint64_t bytes) {
         return false;
     reading->held += bytes;
     return true;
+}
+
+static void renew_limits(struct reading *reading) {
+    if (reading->budget.work < reading->field_work) {
+        uint64_t more = reading->field_work - reading->budget.work;
+        uint64_t left = reading->callers_budget->work - reading->granted;
+        if (more > left) more = left;
+        reading->granted += more;
+        reading->budget.work += more;
+    }
+    if (reading->memory_limit < reading->held + reading->field_memory)
+        reading->memory_limit = reading->held + reading->field_memory;
 }
 
 /* A binary search among a schema's prefixes or field names. */
@@ -210,10 +227,18 @@ static struct expression_value property_named(struct expression_context *context
     return is_number ? expression_number(number) : value;
 }
 
+static bool reserve_string(struct expression_context *context, size_t size) {
+    return hold(((struct filter_context *)context)->reading, size);
+}
+
 static bool passes_filter(struct reading *reading) {
     if (reading->schema->filter == NULL) return true;
     struct filter_context filter = {
         {property_named, &reading->budget, &reading->document->text_space}, reading};
+    if (!reading->budget.has_fixed_limits) {
+        filter.context.reserve = reserve_string;
+        filter.context.builds_any_size = true;
+    }
     return expression_is_true(expression_evaluate(reading->schema->filter, &filter.context));
 }
 
@@ -365,6 +390,7 @@ static enum document_status read_fields(struct reading *reading, uint32_t count)
     struct document *document = reading->document;
     for (uint32_t i = 0; i < reading->schema->field_count && i < count; i++) {
         if (!json_spend(&reading->budget, COST_OF_FIELD)) break;
+        renew_limits(reading);
         const struct schema_field *field = &reading->schema->fields[i];
         size_t size_before = document->value_space.size;
         reading->field = i;
@@ -408,7 +434,10 @@ static void begin_reading(struct reading *reading, const struct item *item) {
     uint64_t limit = WORK_LIMIT_BASE + WORK_LIMIT_PER_BYTE * (size + reading->key.size);
     uint64_t left = reading->callers_budget->work;
     reading->granted = left < limit ? left : limit;
-    reading->budget = (struct json_budget){reading->granted, permits};
+    bool is_fixed = reading->callers_budget->has_fixed_limits;
+    reading->budget = (struct json_budget){reading->granted, permits, .has_fixed_limits = is_fixed};
+    reading->field_work = is_fixed ? 0 : limit - WORK_LIMIT_BASE;
+    reading->field_memory = is_fixed ? 0 : MEMORY_LIMIT_PER_BYTE * size;
     reading->memory_limit = MEMORY_LIMIT_BASE + MEMORY_LIMIT_PER_BYTE * size;
     reading->permitted = MEMORY_STEP;
 }
@@ -419,7 +448,7 @@ static enum document_status end_reading(struct reading *reading, enum document_s
     if (!json_spend(reading->callers_budget, reading->granted - reading->budget.work))
         return DOCUMENT_EXHAUSTED;
     if (reading->budget.work == 0) {
-        reading->problem = "The paths or the FILTER need too much work or memory for this key";
+        reading->problem = document_too_costly;
         status = DOCUMENT_INVALID;
     }
     if (status == DOCUMENT_INVALID) {

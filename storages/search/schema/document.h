@@ -32,6 +32,9 @@ enum document_status {
     DOCUMENT_EXHAUSTED, /* the budget has run out */
 };
 
+/* The problem of a key that exceeds its own limits. */
+extern const char document_too_costly[];
+
 /* Zeroed: empty. It can be reused, and borrows from the key until that changes. */
 struct document {
     /* With DOCUMENT_VALID, in the order of the fields. A field of a JSON key may have several

@@ -54,7 +54,8 @@ struct expression_context {
     struct text_space *space; /* for the strings that functions build */
     /* Whether a string of this size may be built there. May be NULL. */
     bool (*reserve)(struct expression_context *context, size_t size);
-    size_t built_size; /* private */
+    bool builds_any_size; /* only `reserve` limits those strings, not EXPRESSION_BUILT_MAX */
+    size_t built_size;    /* private */
 };
 
 /* A string borrows from the expression, a property or the space. The result is void if the budget

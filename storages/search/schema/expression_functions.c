@@ -40,7 +40,8 @@ static bool parse_short_decimal(struct bytes text, double *number) {
 }
 
 bool expression_parse_number(struct json_budget *budget, struct bytes text, double *number) {
-    return text.size <= PARSED_NUMBER_MAX && json_spend(budget, cost_of_parsing(text)) &&
+    if (text.size > PARSED_NUMBER_MAX && budget->has_fixed_limits) return false;
+    return json_spend(budget, cost_of_parsing(text)) &&
            (parse_short_decimal(text, number) || number_parse_double(text, number));
 }
 
@@ -69,7 +70,8 @@ static struct expression_value too_long(void) {
 }
 
 static bool may_build(struct expression_context *context, size_t size) {
-    if (size > EXPRESSION_BUILT_MAX - context->built_size) return false;
+    if (!context->builds_any_size && size > EXPRESSION_BUILT_MAX - context->built_size)
+        return false;
     if (context->reserve != NULL && !context->reserve(context, size)) return false;
     context->built_size += size;
     return json_spend(context->budget, cost_of_new_bytes(size));

@@ -674,23 +674,44 @@ Test(contents, keep_the_number_and_the_slot_of_what_has_not_changed) {
     box_destroy(box);
 }
 
-Test(contents, exclude_documents_beyond_the_limits) {
+Test(contents, hold_more_than_two_million_words_of_numbers_in_a_key) {
+    enum { COUNT = 1100 * 1000 };
     struct box *box = box_create();
-    run(box, "FT.CREATE a SCHEMA x TEXT x AS y TAG SEPARATOR ;");
-    char *text = memory_allocate(ANALYSIS_BYTES_MAX / 2 + 1);
-    for (size_t i = 0; i <= ANALYSIS_BYTES_MAX / 2; i++)
-        text[i] = i % 2 == 0 ? 'w' : ',';
-    run(box, "HSET fits x %.*s", 2 * (ANALYSIS_VALUES_MAX - 1), text);
-    run(box, "HSET many x %.*s", 2 * ANALYSIS_VALUES_MAX, text);
+    run(box,
+        "FT.CREATE a ON JSON SCHEMA $.list[*] AS list NUMERIC NOINDEX SORTABLE $.n AS n NUMERIC");
+    struct buffer list = {0};
+    for (uint32_t i = 0; i < COUNT; i++)
+        buffer_append_bytes(&list, BYTES("0,"));
+    run(box, "JSON.SET k $ {\"list\":[%.*s1],\"n\":7}", (int)list.size, list.data);
+    const struct search_index *index = open_index(box, "a");
+    document_id document = index_find_key(index, BYTES("k"));
+    cr_expect_eq(index_doubles(index, 0, document).count, COUNT + 1);
+    cr_expect_eq(index_doubles(index, 1, document).at[0], 7);
+    buffer_clear(&list);
+    box_destroy(box);
+}
+
+/* Finding its terms takes 12 bytes for each word, but the index needs only one. */
+Test(contents, ask_for_temporary_memory_and_return_without_the_key) {
+    enum { COUNT = 500 * 1000 };
+    struct box *box = box_create();
+    run(box, "FT.CREATE a SCHEMA x TEXT");
+    run(box, "HSET small x word");
     cr_expect_eq(count_of(box, "a"), 1);
-    cr_expect(strstr(report_of(box, "a").last_problem, "262144 words"));
-    run(box, "HSET large x %.*s", ANALYSIS_BYTES_MAX / 2 + 1, text);
-    cr_expect_eq(count_of(box, "a"), 1);
-    struct index_report report = report_of(box, "a");
-    cr_expect_eq(report.invalid_documents, 2);
-    cr_expect(bytes_equal(report.last_invalid_key, BYTES("large")));
-    cr_expect(strstr(report.last_problem, "16 MiB"));
-    memory_release(text);
+    box->room = box->hard_room = 6 << 20;
+    struct buffer text = {0};
+    for (uint32_t i = 0; i < COUNT; i++)
+        buffer_append_bytes(&text, BYTES("w,"));
+    run(box, "HSET large x %.*s", (int)text.size, text.data);
+    for (int i = 0; i < 10; i++)
+        (void)indexes_work(box->storages, SLICE);
+    cr_expect_eq(report_of(box, "a").state, INDEX_OUT_OF_MEMORY);
+    cr_expect_eq(box->refusals, 1);
+    run(box, "HSET large x short");
+    box->used = 0;
+    (void)indexes_work(box->storages, SLICE);
+    cr_expect_eq(count_of(box, "a"), 2);
+    buffer_clear(&text);
     box_destroy(box);
 }
 

@@ -151,6 +151,7 @@ struct engine *engine_create(const struct engine_config *config) {
     struct engine *engine = memory_allocate_zeroed(sizeof(*engine));
     engine->guard.grow = grow_reply;
     engine->config = *config;
+    engine->sort = library_table_sort;
     engine->heap = config->region == NULL ? region_create(REGION_OPENED) : config->region;
     open_region(engine, REGION_OPENED);
     engine->heap = heap_begin(engine->heap, 0, config->memory, engine_region_size(engine));
@@ -439,12 +440,10 @@ static void run_program(struct engine *engine) {
     lua_State *lua = engine->lua;
     lua_settop(lua, 0);
     lua_rawgeti(lua, LUA_REGISTRYINDEX, SLOT_ON_ERROR);
+    variables_begin(engine);
     int count = push_program(lua, run);
-    struct value function = thread_of(lua)->top[-count - 1];
-    uint64_t variables = UNLIKELY(run->checks_variables) ? variables_hash(function) : 0;
     int failed = lua_pcall(lua, count, 1, 1);
-    run->has_changed_variables =
-        UNLIKELY(run->checks_variables) && variables_hash(function) != variables;
+    if (UNLIKELY(engine->watched != NULL) && !failed) variables_check_upvalues(engine);
     note_end(engine, failed ? ENGINE_FAILED : ENGINE_DONE);
     if (failed)
         reply_uncaught(engine, run);
@@ -517,7 +516,10 @@ void engine_run(struct engine *engine, struct engine_run *run) {
         if (run->outcome == 0) note_end(engine, stopped);
         run->lacked_room = stopped == ENGINE_ROOM;
         reply_rewind(run->reply, before);
-        if (stopped != ENGINE_GIVEN_UP) reply_stopped(engine, stopped);
+        if (stopped == ENGINE_FAILED)
+            variables_reply_error(engine);
+        else if (stopped != ENGINE_GIVEN_UP)
+            reply_stopped(engine, stopped);
     }
     engine->exit = NULL;
     engine->run = NULL;

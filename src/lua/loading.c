@@ -236,5 +236,6 @@ bool loading_run(struct engine *engine, struct reply *reply) {
     open_surroundings(lua);
     lua_settop(lua, 0);
     engine_settle(lua);
+    if (engine->config.level >= LEVEL_OF_FIXED_NUMBERS) variables_fix_numbers(lua);
     return true;
 }

@@ -115,9 +115,6 @@ static void report_if_partial(const struct caller *caller, const struct engine_r
 static void warn(struct runner *runner, const struct caller *caller, enum runner_warning kind) {
     enum { QUIET_MS = 60 * 1000 };
     static const char *const texts[] = {
-        [WARNING_OF_VARIABLES] =
-            "has changed a variable of its library. Unlike in Redis, the next call does not see "
-            "that: keep such state in a key",
         [WARNING_OF_KEY_USAGE] =
             "has called OBJECT IDLETIME or FREQ while it ran on all nodes, and got the value of a "
             "new key: load it first and use an _RO command, or send OBJECT from the client",
@@ -126,12 +123,6 @@ static void warn(struct runner *runner, const struct caller *caller, enum runner
     if (watch->warn == NULL || caller->outer->present_ms < runner->quiet_until_ms[kind]) return;
     runner->quiet_until_ms[kind] = caller->outer->present_ms + QUIET_MS;
     watch->warn(watch->driver, &caller->script, texts[kind]);
-}
-
-/* A check can take longer than a small function, so only its first run and a sample get one. */
-static bool checks_variables(struct runner *runner, struct habit habit) {
-    enum { SAMPLE_EVERY = 61 }; /* a prime, so that functions that take turns all get their turn */
-    return ++runner->function_runs % SAMPLE_EVERY == 0 || habit_is_new(habit);
 }
 
 static void reply_incomplete(struct reply *reply, size_t before) {
@@ -229,7 +220,6 @@ static struct run_result run_program(struct command_call *call,
     uint64_t began = work->done;
     struct runner *runner = runner_of(call->storages);
     size_t reply_before = call->reply->out == NULL ? 0 : call->reply->out->size;
-    run.checks_variables = program->is_library && checks_variables(runner, habit);
     runner->is_running = true;
     engine_run(runner->engine, &run);
     runner->is_running = false;
@@ -242,7 +232,6 @@ static struct run_result run_program(struct command_call *call,
         reply_incomplete(call->reply, reply_before);
     caller_end(&caller, &run);
     if (caller.host.has_changed) report_if_partial(&caller, &run);
-    if (UNLIKELY(run.has_changed_variables)) warn(runner, &caller, WARNING_OF_VARIABLES);
     if (UNLIKELY(caller.lacked_key_usage) && !reply_is_discarded(call->reply))
         warn(runner, &caller, WARNING_OF_KEY_USAGE);
     /* A read that has met an expired key would run again. */

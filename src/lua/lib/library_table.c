@@ -242,7 +242,7 @@ static int partition(lua_State *lua, int first, int last) {
     return up;
 }
 
-static int table_sort(lua_State *lua) {
+int library_table_sort(lua_State *lua) {
     struct {
         int first, last;
     } waiting[RANGES_MAX];
@@ -288,7 +288,7 @@ static int table_sort(lua_State *lua) {
 static const luaL_Reg table_functions[] = {
     {"concat", table_concat}, {"foreach", table_foreach}, {"foreachi", table_foreachi},
     {"getn", table_getn},     {"insert", table_insert},   {"maxn", table_maxn},
-    {"remove", table_remove}, {"setn", table_setn},       {"sort", table_sort},
+    {"remove", table_remove}, {"setn", table_setn},       {"sort", library_table_sort},
 };
 
 void library_open_table(lua_State *lua) {

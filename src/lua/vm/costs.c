@@ -171,6 +171,7 @@ static void *set_counting(lua_State *lua, struct table_head *table, const struct
 
 void *__wrap_luaH_set(lua_State *lua, struct table_head *table, const struct value *key);
 void *__wrap_luaH_set(lua_State *lua, struct table_head *table, const struct value *key) {
+    if (UNLIKELY(table->marked & MARK_OF_LOAD)) variables_check_field(lua, table, key);
     if (heap_of(table)->counts_steps) return set_counting(lua, table, key);
     const struct node *before = table->nodes;
     void *value = __real_luaH_set(lua, table, key);
@@ -181,6 +182,8 @@ void *__wrap_luaH_set(lua_State *lua, struct table_head *table, const struct val
 void *__real_luaH_setnum(lua_State *lua, struct table_head *table, int key);
 void *__wrap_luaH_setnum(lua_State *lua, struct table_head *table, int key);
 void *__wrap_luaH_setnum(lua_State *lua, struct table_head *table, int key) {
+    if (UNLIKELY(table->marked & MARK_OF_LOAD))
+        variables_check_field(lua, table, &(struct value){.as.number = key, .type = LUA_TNUMBER});
     if (heap_of(table)->counts_steps) {
         if (key >= 1 && key <= table->array_size) return &table->array[key - 1];
         return set_counting(lua, table, &(struct value){.as.number = key, .type = LUA_TNUMBER});

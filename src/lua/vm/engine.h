@@ -117,17 +117,15 @@ struct engine_run {
     uint64_t budget;       /* units of about 2.5 ns: somewhat less than an instruction of Lua */
     uint64_t write_budget; /* from LEVEL_OF_LIMITS on: replaces what is left at the first write */
     struct engine_host *host;
-    struct reply *reply;   /* gets one reply, whatever the outcome */
-    bool checks_variables; /* of a library: whether to find out `has_changed_variables` */
+    struct reply *reply; /* gets one reply, whatever the outcome */
 
     /* Out. Equal on every node; what the program itself did, without the making of its reply. */
     enum engine_outcome outcome;
     uint64_t budget_left, memory_reached;
-    uint64_t spent;             /* of both budgets */
-    uint32_t repeated_errors;   /* among its reply: those that commands had answered */
-    uint64_t reply_bytes;       /* about */
-    bool has_changed_variables; /* The next run will not see that. */
-    bool lacked_room;           /* the program, or the making of its reply */
+    uint64_t spent;           /* of both budgets */
+    uint32_t repeated_errors; /* among its reply: those that commands had answered */
+    uint64_t reply_bytes;     /* about */
+    bool lacked_room;         /* the program, or the making of its reply */
 };
 void engine_run(struct engine *engine, struct engine_run *run);
 /* The error of a run that ends with ENGINE_ROOM. */

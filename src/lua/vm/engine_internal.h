@@ -19,6 +19,7 @@ enum engine_slot {
     SLOT_ON_ERROR,    /* adds to an error where it came from */
     SLOT_BALLAST,     /* engine.c */
     SLOT_FUNCTIONS,   /* of a library: by name */
+    SLOT_NUMBERS,     /* of a library, or nil: variables.c */
 };
 
 struct engine {
@@ -30,6 +31,7 @@ struct engine {
     struct image *base;
     bool keeps_leftover; /* once: engine_plant_leftover() */
     struct images *images;
+    lua_CFunction sort; /* table.sort, for variables.c */
 
     struct engine_listener *listener; /* while a library is loaded; or NULL */
 
@@ -46,9 +48,11 @@ struct engine {
     uint64_t longest_list;  /* costs.c: of strings or keys */
     struct buffer lengths;  /* costs.c: uint32_t for each key of a table */
     struct random random;
-    uint8_t protocol;          /* of replies to redis.call: redis.setresp */
-    struct buffer reply, args; /* of redis.call; args: struct bytes */
-    struct buffer numbers;     /* texts of arguments that were numbers */
+    uint8_t protocol;                 /* of replies to redis.call: redis.setresp */
+    struct buffer reply, args;        /* of redis.call; args: struct bytes */
+    struct buffer numbers;            /* texts of arguments that were numbers */
+    const struct table_head *watched; /* variables.c: SLOT_NUMBERS; or NULL */
+    const char *changed_name; /* variables.c: of the number that has ended the run; or NULL */
 };
 
 static inline struct engine *engine_of(lua_State *lua) {
@@ -130,8 +134,14 @@ uint64_t costs_instructions(const struct engine *engine, uint64_t count);
 uint64_t costs_table_room(lua_State *lua, int at);
 
 /* --- variables.c --- */
-/* Of the upvalues of a function, and of the tables and functions that they lead to. */
-uint64_t variables_hash(struct value function);
+/* Notes the numbers of the library that has just been loaded. Its garbage has been collected. */
+void variables_fix_numbers(lua_State *lua);
+void variables_begin(struct engine *engine); /* a run */
+/* These end the run with ENGINE_FAILED if it changes such a number. The first precedes every
+ * assignment to a table with MARK_OF_LOAD. The second requires engine->watched. */
+void variables_check_field(lua_State *lua, struct table_head *table, const struct value *key);
+void variables_check_upvalues(struct engine *engine);
+void variables_reply_error(const struct engine *engine);
 
 /* --- values.c --- */
 /* Pushes the reply in these bytes, which our own reply.h has written. */

@@ -41,6 +41,7 @@ struct node {
 struct table_head {
     void *next;
     unsigned char type, marked, flags, size_logarithm;
+    uint32_t original; /* padding to Lua; see variables.c */
     void *metatable;
     struct value *array;
     struct node *nodes, *last_free;
@@ -61,13 +62,34 @@ struct closure_head {
     struct upvalue_head *upvalues[]; /* unless it is a C function */
 };
 
+struct prototype_head {
+    void *next;
+    unsigned char type, marked;
+    struct value *constants;
+    uint32_t *code;
+    struct prototype_head **nested;
+    void *lines, *locals;
+    struct string_head **upvalue_names, *source;
+    int upvalue_count, constant_count, code_size, line_count, nested_count;
+};
+
+struct object_head {
+    struct object_head *next;
+    unsigned char type, marked;
+};
+
+/* A bit of `marked` that the collector leaves alone, and that no new object has: variables.c. */
+enum { MARK_OF_LOAD = 1 << 7 };
+
 struct global_head {
     struct string_head **strings; /* the string table */
     uint32_t string_count;
     int list_count; /* a power of two */
     lua_Alloc allocate;
     void *allocate_context;
-    unsigned char current_white;
+    unsigned char current_white, collector_state;
+    int swept_list;
+    struct object_head *objects; /* all but the strings, the newest first */
 };
 
 struct thread_head {
@@ -85,6 +107,8 @@ struct compiler_head { /* of the function that is being compiled */
 enum {
     OPERATION_POWER = 5,
     EXPRESSION_CONSTANT = 5, /* the first field of an expression whose number is known */
+    OPCODE_MASK = 0x3f,
+    OPCODE_SET_UPVALUE = 8,
     OPCODE_JUMP = 22,
     JUMP_TO_NEXT = (1 << 17) - 1,
 };

@@ -22,6 +22,7 @@ void library_open_bit(lua_State *lua);
 void library_open_string(lua_State *lua); /* string, with patterns that have a cost */
 void library_open_table(lua_State *lua);  /* table, unpack */
 void library_open_math(lua_State *lua);   /* equal results on all processors */
+int library_table_sort(lua_State *lua);   /* table.sort, which variables.c recognizes */
 
 /* The engine's: takes units off the run's budget; does not return when it is used up. A unit is
  * about what one instruction of Lua costs. */

@@ -1,60 +1,160 @@
-/* variables.c: a hash of the variables that a function of a library can reach.
+/* variables.c: stops a function that changes a number which its library has set at load.
  *
- * Every run starts from the library's image, so a change of them is lost. Comparing the hashes
- * before and after a run finds that. This only reads the heap, and so cannot affect the run. */
-#include "base/hash.h"
+ * Every run starts from the library's image, so a counter there would silently start again. Other
+ * changes are lost too, but a cache or a lazy initialization gives the same results without them.
+ *
+ * A table that has numbers after the load gets MARK_OF_LOAD, which every assignment to a table
+ * tests (costs.c). The interpreter calls nothing when it assigns to an upvalue, so those that a
+ * function may assign to are compared before each command and at the end of the run. */
 #include "src/lua/vm/engine_internal.h"
+#include "src/lua/vm/lookups.h"
 
-/* Changes beyond these limits are not found. */
-enum { OBJECTS_MAX = 128, VALUES_MAX = 2048 };
+/* What SLOT_NUMBERS has for each upvalue, in its array. The function keeps the upvalue alive. */
+enum { WATCHED_FUNCTION, WATCHED_POSITION, WATCHED_NUMBER, WATCHED_SIZE };
+enum { BLOCK_ALIGNMENT = 16 };
 
-struct walk {
-    struct value objects[OBJECTS_MAX]; /* the tables and functions that were found */
-    uint32_t object_count, value_count;
-    uint64_t hash;
-};
-
-static void add_object(struct walk *walk, struct value object) {
-    for (uint32_t i = 0; i < walk->object_count; i++)
-        if (walk->objects[i].as.pointer == object.as.pointer) return;
-    if (walk->object_count < OBJECTS_MAX) walk->objects[walk->object_count++] = object;
+static size_t node_count(const struct table_head *table) {
+    return (size_t)1 << table->size_logarithm;
 }
 
-/* Objects never move, and equal strings are one object, so addresses identify them. */
-static void add_value(struct walk *walk, struct value value) {
-    uint64_t bits = value.type == LUA_TNIL       ? 0
-                    : value.type == LUA_TBOOLEAN ? (uint64_t)value.as.boolean
-                                                 : (uintptr_t)value.as.pointer;
-    walk->hash = hash_chain(hash_chain(walk->hash, (uint64_t)value.type), bits);
-    walk->value_count++;
-    if (value.type == LUA_TTABLE || value.type == LUA_TFUNCTION) add_object(walk, value);
+/* --- after the load --------------------------------------------------------------------------- */
+
+/* Marks the prototypes that assign to an upvalue, or make functions that do. The compiler limits
+ * the depth. */
+static bool mark_assigning(struct prototype_head *prototype) {
+    bool assigns = false;
+    for (int i = 0; i < prototype->nested_count; i++)
+        assigns |= mark_assigning(prototype->nested[i]);
+    for (int i = 0; i < prototype->code_size && !assigns; i++)
+        assigns = (prototype->code[i] & OPCODE_MASK) == OPCODE_SET_UPVALUE;
+    if (assigns) prototype->marked |= MARK_OF_LOAD;
+    return assigns;
 }
 
-static void add_table(struct walk *walk, const struct table_head *table) {
-    for (int i = 0; i < table->array_size && walk->value_count < VALUES_MAX; i++)
-        add_value(walk, table->array[i]);
-    for (int i = 0; i < 1 << table->size_logarithm && walk->value_count < VALUES_MAX; i++) {
-        const struct node *node = &table->nodes[i];
-        add_value(walk, node->value);
-        /* The collector changes the key of an empty node. */
-        if (node->value.type != LUA_TNIL)
-            add_value(walk, (struct value){node->key, node->key_type});
+static void mark_table(struct table_head *table) {
+    bool has_number = false;
+    for (int i = 0; i < table->array_size && !has_number; i++)
+        has_number = table->array[i].type == LUA_TNUMBER;
+    for (size_t i = 0; i < node_count(table) && !has_number; i++)
+        has_number = table->nodes[i].value.type == LUA_TNUMBER;
+    if (!has_number) return;
+    table->marked |= MARK_OF_LOAD;
+    table->original = 0;
+}
+
+/* Marks its numeric upvalues, and appends the new ones to the list on top of the stack. */
+static void watch_upvalues(lua_State *lua, struct closure_head *function, int *list_size) {
+    const struct prototype_head *prototype = function->prototype;
+    if (function->is_c || (prototype->marked & MARK_OF_LOAD) == 0) return;
+    for (int i = 0; i < function->upvalue_count; i++) {
+        struct upvalue_head *upvalue = function->upvalues[i];
+        if (upvalue->value->type != LUA_TNUMBER || upvalue->marked & MARK_OF_LOAD) continue;
+        upvalue->marked |= MARK_OF_LOAD;
+        *thread_of(lua)->top++ = (struct value){.as.pointer = function, .type = LUA_TFUNCTION};
+        lua_rawseti(lua, -2, ++*list_size);
+        lua_pushinteger(lua, i);
+        lua_rawseti(lua, -2, ++*list_size);
+        lua_pushnumber(lua, upvalue->value->as.number);
+        lua_rawseti(lua, -2, ++*list_size);
     }
 }
 
-static void add_function(struct walk *walk, const struct closure_head *closure) {
-    for (unsigned i = 0; !closure->is_c && i < closure->upvalue_count; i++)
-        add_value(walk, *closure->upvalues[i]->value);
+/* The objects that the load has created are those that are newer than the compiled text. */
+void variables_fix_numbers(lua_State *lua) {
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, SLOT_PROGRAM);
+    const struct closure_head *program = lua_topointer(lua, -1);
+    (void)mark_assigning(program->prototype);
+    lua_newtable(lua);
+    int list_size = 0;
+    for (struct object_head *object = thread_of(lua)->global->objects->next;
+         object != (const void *)program; object = object->next) {
+        if (object->type == LUA_TTABLE) mark_table((struct table_head *)object);
+        if (object->type == LUA_TFUNCTION)
+            watch_upvalues(lua, (struct closure_head *)object, &list_size);
+    }
+    if (list_size > 0) lua_rawseti(lua, LUA_REGISTRYINDEX, SLOT_NUMBERS);
+    lua_settop(lua, 0);
 }
 
-uint64_t variables_hash(struct value function) {
-    struct walk walk = {.objects = {function}, .object_count = 1};
-    for (uint32_t i = 0; i < walk.object_count && walk.value_count < VALUES_MAX; i++) {
-        struct value object = walk.objects[i];
-        if (object.type == LUA_TTABLE)
-            add_table(&walk, object.as.pointer);
-        else if (object.type == LUA_TFUNCTION)
-            add_function(&walk, object.as.pointer);
+/* --- in a run --------------------------------------------------------------------------------- */
+
+void variables_begin(struct engine *engine) {
+    engine->watched = NULL;
+    if (!engine->run->program.is_library || engine->config.level < LEVEL_OF_FIXED_NUMBERS) return;
+    lua_rawgeti(engine->lua, LUA_REGISTRYINDEX, SLOT_NUMBERS);
+    engine->watched = lua_topointer(engine->lua, -1);
+    lua_pop(engine->lua, 1);
+}
+
+__attribute__((noreturn)) static void fail(struct engine *engine, const char *name) {
+    engine->changed_name = name;
+    engine_stop(engine, ENGINE_FAILED);
+}
+
+/* The table as the load left it, for lookups only. It is copied before its first change, and the
+ * copy lasts until the run ends. */
+static const struct table_head *original_of(lua_State *lua, struct table_head *table) {
+    char *region = (char *)heap_of(table);
+    if (table->original != 0) return (void *)(region + (size_t)table->original * BLOCK_ALIGNMENT);
+    size_t array_bytes = (size_t)table->array_size * sizeof(struct value);
+    const struct global_head *global = thread_of(lua)->global;
+    struct table_head *copy =
+        global->allocate(global->allocate_context, NULL, 0,
+                         sizeof(*copy) + array_bytes + node_count(table) * sizeof(struct node));
+    *copy = *table;
+    copy->array = (void *)(copy + 1);
+    copy->nodes = (void *)(copy->array + table->array_size);
+    if (array_bytes > 0) memcpy(copy->array, table->array, array_bytes);
+    for (size_t i = 0; i < node_count(table); i++) {
+        const struct node *next = table->nodes[i].next;
+        copy->nodes[i] = table->nodes[i];
+        if (next != NULL) copy->nodes[i].next = copy->nodes + (next - table->nodes);
     }
-    return walk.hash;
+    table->original = (uint32_t)(((char *)copy - region) / BLOCK_ALIGNMENT);
+    return copy;
+}
+
+/* A library cannot sort while it is loaded, so it may do that lazily, with the same result. */
+static bool is_sorting(lua_State *lua) {
+    const struct value *running = thread_of(lua)->base - 1;
+    const struct closure_head *function = running->as.pointer;
+    return running->type == LUA_TFUNCTION && function->is_c &&
+           (uintptr_t)function->prototype == (uintptr_t)engine_of(lua)->sort;
+}
+
+void variables_check_field(lua_State *lua, struct table_head *table, const struct value *key) {
+    if (is_sorting(lua)) return;
+    const struct value *value = lookups_find(original_of(lua, table), key);
+    if (value != NULL && value->type == LUA_TNUMBER)
+        fail(engine_of(lua), key->type == LUA_TSTRING ? (const char *)(key->as.string + 1) : NULL);
+}
+
+static const struct value *watched_at(const struct engine *engine, uint32_t index) {
+    return lookups_find(engine->watched,
+                        &(struct value){.as.number = index + 1, .type = LUA_TNUMBER});
+}
+
+/* It compares bits, so that a NaN equals itself. */
+void variables_check_upvalues(struct engine *engine) {
+    for (uint32_t i = 0;; i += WATCHED_SIZE) {
+        const struct value *entry = watched_at(engine, i + WATCHED_FUNCTION);
+        if (entry == NULL || entry->type == LUA_TNIL) return;
+        const struct closure_head *function = entry->as.pointer;
+        int position = (int)watched_at(engine, i + WATCHED_POSITION)->as.number;
+        const struct value *now = function->upvalues[position]->value;
+        const struct prototype_head *prototype = function->prototype;
+        if (now->type != LUA_TNUMBER ||
+            load_u64(&now->as) != load_u64(&watched_at(engine, i + WATCHED_NUMBER)->as))
+            fail(engine, (const char *)(prototype->upvalue_names[position] + 1));
+        engine_charge(engine, WATCHED_SIZE);
+    }
+}
+
+void variables_reply_error(const struct engine *engine) {
+    const struct engine_run *run = engine->run;
+    reply_error_format(run->reply,
+                       "ERR Attempt to modify '%.100s', a number that the library set at load: the "
+                       "next call would not see the change, so keep it in a key. script: %.*s",
+                       engine->changed_name != NULL ? engine->changed_name : "?",
+                       (int)run->function.size, run->function.data);
 }

@@ -119,6 +119,7 @@ server_sources = files(
   'cluster/admission.c',
   'cluster/cluster.c',
   'cluster/config_transaction.c',
+  'cluster/conflict.c',
   'cluster/membership.c',
   'cluster/node_figures.c',
   'cluster/own_address.c',

@@ -14,6 +14,7 @@
 #include "src/server/client/listener.h"
 #include "src/server/cluster/admission.h"
 #include "src/server/cluster/cluster.h"
+#include "src/server/cluster/conflict.h"
 #include "src/server/cluster/membership.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/readiness.h"
@@ -397,6 +398,7 @@ static void end_turn(struct server *server) {
     if (server->paused != NULL) clients_resume(server);
     note_state(server);
     bool gate_opened = tend_startup(server);
+    gate_opened |= conflict_tend(server);
     readiness_tend(server);
     bool graphs_go_on = graph_files_tend(server->graph_files);
     profiles_tend(server);

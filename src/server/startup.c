@@ -12,6 +12,7 @@
 #include "src/server/client/listener.h"
 #include "src/server/cluster/admission.h"
 #include "src/server/cluster/cluster.h"
+#include "src/server/cluster/conflict.h"
 #include "src/server/cluster/membership.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/readiness.h"
@@ -294,6 +295,7 @@ static void create_parts_before_replica(struct server *server) {
         watchdog_create((uint64_t)CONFIG_NUMBER(&server->config, RAFT_HEARTBEAT_INTERVAL) * 1000);
     server->membership = membership_create();
     server->admission = admission_create();
+    conflict_begin(server);
     server->readiness = readiness_create();
     server->profiles = profiles_create();
     server->secret_reload = secret_reload_create(server);

@@ -57,6 +57,9 @@ static const struct {
                        true},
     [NODE_DAMAGED] = {"damaged", "has stopped participating",
                       "keep the data directory of %s, and see " RECOVERY, true},
+    [NODE_CONFLICT] =
+        {"conflict", "does not serve, because it conflicts with another cluster",
+         "run RAFT STATUS on %s, and see \"Two clusters instead of one\" in " RECOVERY},
     [NODE_REMOVED] = {"removed", "was removed from its cluster",
                       "stop %s, and connect to a remaining member"},
     [NODE_DOWN] = {"down", "is down", "start %s", true},

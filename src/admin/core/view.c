@@ -83,7 +83,7 @@ static enum node_state own_state(const struct node *node) {
     } states[] = {{"founding", NODE_BOOTSTRAPPING}, {"joining", NODE_JOINING},
                   {"loading", NODE_LOADING},        {"repairing", NODE_REPAIRING},
                   {"halted", NODE_HALTED},          {"damaged", NODE_DAMAGED},
-                  {"removed", NODE_REMOVED}};
+                  {"conflict", NODE_CONFLICT},      {"removed", NODE_REMOVED}};
     const struct answer *answer = node->answer;
     bool differs = has(answer, "raft_state", "damaged") && text_contains(node->trouble, "differ");
     if (differs || has(answer, "raft_halt", "diverged")) return NODE_DIVERGED;

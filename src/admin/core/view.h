@@ -25,6 +25,7 @@ enum node_state {
     NODE_HALTED,
     NODE_DIVERGED,
     NODE_DAMAGED,
+    NODE_CONFLICT,
     NODE_REMOVED,
     NODE_DOWN,
     NODE_UNKNOWN,

@@ -13,6 +13,7 @@
 #include "src/replica/session/session_internal.h"
 #include "src/replica/shards/relay.h"
 #include "src/replica/shards/shards_internal.h"
+#include "storages/shards/shard_report.h"
 
 enum { MESSAGE_FORMAT = 1 };
 
@@ -243,10 +244,40 @@ static bool is_addressee(const struct replica *replica, const struct shard_envel
            shards_is_heir_of(state, shard_state_find(state, &envelope->to));
 }
 
+/* For a message to another shard. Forgotten shards, whose standing is odd, still send and get
+ * reports. The sender tries the nodes that it lists in turn, so the first report is passed on to
+ * them: they serve after a second. */
+static void note_expectation(struct replica *replica, const struct shard_envelope *envelope) {
+    struct shard_report report;
+    if (envelope->kind != MESSAGE_REPORT ||
+        !shard_report_read(bytes_slice(envelope->body, 1, SIZE_MAX), &report) ||
+        shard_report_standing(&report, &envelope->to) % 2 != 0 ||
+        shard_report_standing(&report, &envelope->from) % 2 != 0)
+        return;
+    struct shard_members own = {0};
+    if (replica_shard_expectation(replica) == NULL)
+        replica->config.shards.list_members(replica->config.shards.context, &own);
+    for (uint32_t i = 0; i < own.count; i++)
+        if (memcmp(own.at[i].uuid, replica->config.node_uuid, SHARD_UUID_SIZE) != 0 &&
+            shard_report_has_address(&report, &own.at[i].address))
+            buffer_append_bytes(queue_message(replica, &own.at[i].address, envelope),
+                                envelope->body);
+    shards_links(replica)->expectation =
+        (struct shard_expectation){envelope->to, envelope->reply_to};
+}
+
+const struct shard_expectation *replica_shard_expectation(const struct replica *replica) {
+    const struct shard_links *links = replica->shard_links;
+    return links != NULL && links->expectation.by.port != 0 ? &links->expectation : NULL;
+}
+
 static bool receive(struct replica *replica, struct shard_envelope *envelope) {
     const struct shard_state *state = storages_shards(replica->storages);
     uint8_t kind = envelope->kind;
-    if (!is_addressee(replica, envelope)) return true;
+    if (!is_addressee(replica, envelope)) {
+        note_expectation(replica, envelope);
+        return true;
+    }
     if (kind == MESSAGE_CUT || kind == MESSAGE_CUT_ANSWER) return cuts_receive(replica, envelope);
     if (kind == MESSAGE_WELCOME || kind == MESSAGE_REFUSAL)
         return meeting_receive_answer(replica, envelope);

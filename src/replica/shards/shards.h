@@ -8,6 +8,7 @@
 #pragma once
 
 #include "src/replica/state/replica.h"
+#include "storages/core/cluster/shard_state.h"
 
 struct shard_message {
     struct shard_message *next;
@@ -53,6 +54,16 @@ const char *replica_join_poll(struct replica *replica, const struct shard_addres
                               uint32_t count, struct buffer *argument);
 /* That command has replied this error, which begins with "ERR ". */
 void replica_join_failed(struct replica *replica, struct bytes error);
+
+/* --- a group at the address of a lost shard --------------------------------------------------- */
+
+struct shard_expectation {
+    struct shard_id shard;   /* which is not this group */
+    struct shard_address by; /* the leader of another shard */
+};
+
+/* The last report that came to this node for another shard, since the start. NULL: none has. */
+const struct shard_expectation *replica_shard_expectation(const struct replica *replica);
 
 /* --- for operators ---------------------------------------------------------------------------- */
 

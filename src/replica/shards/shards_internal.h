@@ -220,6 +220,7 @@ struct shard_links {
     struct shard_meeting meeting;
     struct cuts *cuts; /* cuts_internal.h; NULL until they are needed */
     struct shard_claiming claiming;
+    struct shard_expectation expectation; /* messages.c; port 0: none */
 };
 
 /* --- messages.c ------------------------------------------------------------------------------- */

@@ -144,6 +144,7 @@ static void on_connected(void *context, const struct connect_result *result) {
     struct place *place = call->place;
     call->stream = result->stream;
     if (result->status == CONNECT_TLS_FAILED) note_trouble(place, result->reason);
+    place->probe.is_closed |= result->status == CONNECT_FAILED && result->error == ECONNREFUSED;
     place->probe.is_unclear |= result->status == CONNECT_TLS_TIMED_OUT;
     if (result->status != CONNECT_DONE || !send_hello(call)) {
         end_call(call);

@@ -23,6 +23,7 @@ struct address_probe {
     struct address_probe_answer answers[ADDRESS_PROBE_ANSWERS_MAX];
     uint32_t count;
     bool is_near;      /* all addresses that the host has are this machine's */
+    bool is_closed;    /* a connection was refused */
     bool is_unclear;   /* somebody is there, and has not said who: busy, perhaps */
     char trouble[256]; /* what a person has to mend where somebody is; else empty */
 };

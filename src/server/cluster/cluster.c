@@ -327,7 +327,7 @@ bool cluster_open(struct server *server, struct buffer *error) {
                  "Without effect: --cluster differs from the membership in the data directory, "
                  "which takes precedence after bootstrap");
     if (placement.awaits_others)
-        log_line(&server->log, LOG_LEVEL_WARNING,
+        log_line(&server->log, LOG_LEVEL_NOTICE,
                  "This node serves as a single-node cluster until the other nodes in --cluster "
                  "join it, which they do only if their data directories are empty");
     if (placement.remote_host[0] != '\0')

@@ -88,8 +88,9 @@ void readiness_tend(struct server *server) {
 static bool is_serving(const struct server *server) {
     const struct replica *replica = server->replica;
     return server->startup->is_ready && !server->startup->is_closed &&
-           replica_state(replica) == REPLICA_RUNNING && !replica_is_removed(replica) &&
-           !replica_is_unloaded(replica) && !replica_is_halted(replica);
+           server->conflict.phase == CONFLICT_NONE && replica_state(replica) == REPLICA_RUNNING &&
+           !replica_is_removed(replica) && !replica_is_unloaded(replica) &&
+           !replica_is_halted(replica);
 }
 
 static bool is_voter(const struct server *server) {

@@ -2,6 +2,7 @@
 #include "src/server/cluster/status.h"
 
 #include "src/server/cluster/cluster.h"
+#include "src/server/cluster/conflict.h"
 #include "src/server/peer/peers.h"
 #include "storages/core/structures/settings.h"
 
@@ -76,6 +77,7 @@ const char *status_state_name(const struct server *server) {
     if (cluster_is_joining(server)) return "joining";
     if (replica_is_removed(server->replica)) return "removed";
     if (replica_is_halted(server->replica)) return "halted";
+    if (conflict_exists(server)) return "conflict";
     struct replica_repair repair;
     replica_get_repair(server->replica, &repair);
     if (repair.is_damaged || repair.vote_is_lost) return "repairing";

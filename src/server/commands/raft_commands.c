@@ -11,6 +11,7 @@
 #include "src/replica/source/restore_command.h"
 #include "src/server/client/appearance.h"
 #include "src/server/cluster/cluster.h"
+#include "src/server/cluster/conflict.h"
 #include "src/server/cluster/membership.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/profiles.h"
@@ -121,6 +122,7 @@ static void print_trouble(const struct page *page, struct buffer *out) {
     buffer_append_format(out, "%s",
                          trouble == NULL ? cluster_waiting_reason(page->server) : trouble);
     halt_describe(page->server, out);
+    if (out->size == 0) buffer_append_format(out, "%s", conflict_text(page->server));
     if (out->size == 0) outage_describe_witness(page->server, out);
     if (out->size == 0) outage_describe(page->server, out);
     enum error level_error = membership_level_error(page->server);

@@ -4,6 +4,7 @@
 
 #include "src/replica/source/restore_command.h"
 #include "src/server/acl/logins.h"
+#include "src/server/cluster/conflict.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/registry.h"
 #include "src/server/control/anonymous_gate.h"
@@ -74,6 +75,17 @@ static struct verdict admit_at_startup(const struct session *session,
     if (may_keep_waiting(session)) return verdict_wait(REASON_STARTUP);
     return verdict == STARTUP_DELAYS ? verdict_run()
                                      : verdict_refuse(REASON_STARTUP, commands_still_loading);
+}
+
+/* Until the node runs, the replica refuses these commands. */
+static struct verdict admit_in_conflict(const struct session *session,
+                                        const struct command *command) {
+    const struct server *server = session->server;
+    if (session->owner == NULL || !conflict_concerns(command) ||
+        replica_state(server->replica) != REPLICA_RUNNING)
+        return verdict_run();
+    return conflict_exists(server) ? verdict_refuse(REASON_UNAVAILABLE, server->conflict.error)
+                                   : verdict_wait(REASON_STARTUP);
 }
 
 static struct verdict admit_cluster_command(const struct session *session) {
@@ -166,6 +178,10 @@ struct verdict commands_admit(struct session *session, const struct command *com
                     command->id == COMMAND_ID_RAFT_POPULATE;
     /* The replica refuses whatever else the checks below concern (witness_checks.h). */
     if (is_witness && command->id != COMMANDS_ID_DEBUG) return verdict_run();
+    if (UNLIKELY(server->conflict.phase != CONFLICT_NONE)) {
+        struct verdict verdict = admit_in_conflict(session, command);
+        if (verdict.kind != VERDICT_RUN) return verdict;
+    }
     if (UNLIKELY(is_debug) && !is_debug_allowed(session))
         return not_allowed(
             "ERR DEBUG command not allowed. If the enable-debug-command option is set to "

@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 
 #include "base/memory.h"
+#include "src/server/cluster/conflict.h"
 #include "src/server/cluster/status.h"
 #include "src/server/http/metrics.h"
 #include "src/server/http/routes.h"
@@ -96,7 +97,7 @@ static void publish(struct http *http) {
     const struct observation *now = &http->observation;
     struct http_report *report = memory_allocate_zeroed(sizeof(*report));
     report->readiness = now->readiness;
-    report->is_leader = status_is_leader(http->server);
+    report->is_leader = status_is_leader(http->server) && !conflict_exists(http->server);
     report->charts = http->charts;
     buffer_reserve(&report->metrics, METRICS_USUAL_BYTES);
     metrics_write(now, &report->metrics);

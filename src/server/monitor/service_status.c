@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "src/server/cluster/cluster.h"
+#include "src/server/cluster/conflict.h"
 #include "src/server/cluster/status.h"
 #include "src/server/config/daemon.h"
 #include "src/server/monitor/outage.h"
@@ -11,6 +12,7 @@ enum { PERIOD_US = 1000 * 1000 };
 
 static void describe(const struct server *server, struct buffer *text) {
     buffer_append_format(text, "%s", cluster_waiting_reason(server));
+    if (text->size == 0) buffer_append_format(text, "%s", conflict_text(server));
     if (text->size == 0) outage_describe(server, text);
     if (text->size > 0) return;
     const char *state = status_state_name(server);

@@ -45,6 +45,7 @@ static void finish(struct connector *self, enum connect_status status, const cha
     struct connect_request request = self->request;
     struct connect_result result = {.status = status,
                                     .reason = reason,
+                                    .error = self->error,
                                     .stream = {.fd = -1},
                                     .position = request.first + self->tried - 1};
     if (status == CONNECT_DONE) {

@@ -20,6 +20,7 @@ enum connect_status {
 struct connect_result {
     enum connect_status status; /* of the last address that was tried */
     const char *reason;         /* of a failure; lent for the call */
+    int error;                  /* CONNECT_FAILED: its errno */
     struct stream stream;       /* CONNECT_DONE: the callee's from now on, with TCP_NODELAY */
     uint32_t position;          /* of that address, for connect_request.first */
 };

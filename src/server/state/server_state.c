@@ -21,7 +21,8 @@ bool server_is_cluster_mode(const struct server *server) {
 }
 
 bool server_serves(const struct server *server) {
-    return replica_serves(server->replica) && !server->startup->is_closed;
+    return replica_serves(server->replica) && !server->startup->is_closed &&
+           server->conflict.phase != CONFLICT_FOUND;
 }
 
 uint64_t rate_of(const struct rate *rate) {

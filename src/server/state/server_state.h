@@ -16,6 +16,7 @@
 #include "src/server/os/clock.h"
 #include "src/server/os/log.h"
 #include "src/server/os/system_memory.h"
+#include "src/server/peer/founding.h"
 #include "src/server/peer/handshake.h"
 #include "src/server/peer/identity.h"
 #include "src/server/peer/profile.h"
@@ -119,6 +120,18 @@ struct leader_outage {
     uint64_t applied_index;
 };
 
+enum conflict_phase { CONFLICT_NONE, CONFLICT_UNCHECKED, CONFLICT_FOUND };
+enum { CONFLICT_ERROR_SIZE = 1024 };
+
+/* cluster/conflict.h */
+struct conflict {
+    enum conflict_phase phase;
+    bool is_recovered;             /* --recover has made this node's cluster */
+    uint64_t began_us, due_us;     /* of the first check, and of the next one */
+    struct founding_address rival; /* a listed node of another cluster; port 0: none */
+    char error[CONFLICT_ERROR_SIZE];
+};
+
 struct shard_port {
     bool is_stale;        /* port or bind has changed since the peer port was opened */
     uint32_t descriptors; /* reserved for connections with other shards */
@@ -197,6 +210,7 @@ struct server {
     struct startup_driver *startup_driver; /* control/startup_driver.h */
     struct leader_outage leader_outage;    /* shards/shard_view.h */
     struct cluster_setup cluster_setup;
+    struct conflict conflict;
     struct shard_port shard_port; /* cluster/shard_port.h */
     struct peers *peers;          /* NULL in a cluster of one */
     struct watchdog *watchdog;    /* so is this */
@@ -308,7 +322,8 @@ struct replica_moment server_moment(const struct server *server);
 /* Whether clients see cluster mode: it is on, or the node expects it. */
 bool server_is_cluster_mode(const struct server *server);
 
-/* Whether the node knows a leader and runs commands: they wait for no start-up. */
+/* Whether the node knows a leader and runs commands: they wait for no start-up, and there is no
+ * conflict with another cluster. */
 bool server_serves(const struct server *server);
 
 uint64_t rate_of(const struct rate *rate); /* per second */

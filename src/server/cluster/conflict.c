@@ -1,0 +1,141 @@
+/* conflict.c: see conflict.h. */
+#include "src/server/cluster/conflict.h"
+
+#include <stdio.h>
+
+#include "base/sha1.h"
+#include "src/replica/shards/shards.h"
+#include "src/server/cluster/admission.h"
+#include "src/server/cluster/own_address.h"
+#include "src/server/cluster/shard_contact.h"
+#include "src/server/disk/own_files.h"
+#include "src/server/os/durable_file.h"
+#include "storages/core/cluster/shard_state.h"
+
+#define CODE "CLUSTERDOWN "
+
+static const uint64_t first_check_us = 1000L * 1000, check_again_us = 250L * 1000;
+
+void conflict_begin(struct server *server) {
+    server->conflict.phase = CONFLICT_UNCHECKED;
+    server->conflict.is_recovered = file_exists(RECOVERED_FILE_NAME);
+}
+
+/* --- the list of a single node ---------------------------------------------------------------- */
+
+/* Another spelling of this node's address only costs a probe. */
+static bool is_own_address(const struct server *server, const struct founding_address *address) {
+    struct founding_address own;
+    address_of_self(server, NULL, &own);
+    return own.port == address->port && strcasecmp(own.host, address->host) == 0;
+}
+
+/* `was_rival` stays while nothing is known, so that a partition lets no stopped node serve. */
+static bool shows_rival(const struct server *server, const struct address_probe *probe,
+                        bool was_rival) {
+    if (probe == NULL || (probe->count == 0 && !probe->is_closed)) return was_rival;
+    if (!server_guards_peers(server) && !probe->is_near) return false; /* It has proved nothing. */
+    for (uint32_t i = 0; i < probe->count; i++)
+        if (probe->answers[i].id != 0 &&
+            memcmp(probe->answers[i].cluster, server->identity.cluster, IDENTITY_ID_SIZE) != 0)
+            return true;
+    return false;
+}
+
+/* Returns whether every listed address has been probed. */
+static bool check_list(struct server *server) {
+    struct conflict *conflict = &server->conflict;
+    const char *text = CONFIG_STRING(&server->config, CLUSTER);
+    if (text[0] == '\0') text = CONFIG_STRING(&server->config, JOIN);
+    struct founding_address list[RAFT_NODES_MAX], rival = {0};
+    uint32_t count;
+    if (conflict->is_recovered || !shard_contact_is_single_node(server) ||
+        founding_parse_list(bytes_of_text(text), list, &count) != ERROR_NONE)
+        count = 0;
+    bool is_complete = true;
+    for (uint32_t i = 0; i < count; i++) {
+        if (is_own_address(server, &list[i])) continue;
+        const struct address_probe *probe = admission_look(server, &list[i]);
+        bool was_rival =
+            list[i].port == conflict->rival.port && strcmp(list[i].host, conflict->rival.host) == 0;
+        is_complete &= probe != NULL;
+        if (shows_rival(server, probe, was_rival) && (rival.port == 0 || was_rival))
+            rival = list[i];
+    }
+    conflict->rival = rival;
+    return is_complete;
+}
+
+/* --- a group that knows no other shard -------------------------------------------------------- */
+
+static bool may_replace_shard(const struct server *server) {
+    const struct shard_state *state = storages_shards(replica_storages(server->replica));
+    return server_is_cluster_mode(server) && !replica_is_witness(server->replica) &&
+           (state == NULL || state->record_count == 1);
+}
+
+/* A group that is joining serves no slots, and reports the same problem itself. */
+static const struct shard_expectation *find_expectation(const struct server *server) {
+    if (!may_replace_shard(server) ||
+        shard_state_is_joining(storages_shards(replica_storages(server->replica))))
+        return NULL;
+    return replica_shard_expectation(server->replica);
+}
+
+/* --- the verdict ------------------------------------------------------------------------------ */
+
+static void describe(const struct server *server, char error[static CONFLICT_ERROR_SIZE]) {
+    const struct founding_address *rival = &server->conflict.rival;
+    const struct shard_expectation *expected = find_expectation(server);
+    error[0] = '\0';
+    if (rival->port != 0) {
+        snprintf(error, CONFLICT_ERROR_SIZE,
+                 CODE "this node is a cluster of its own, and %s:%u, which its configuration "
+                      "lists, belongs to another: keep the data of one, and restart the other "
+                      "nodes with empty data directories",
+                 rival->host, rival->port);
+    } else if (expected != NULL) {
+        char id[SHA1_TEXT_SIZE + 1] = "";
+        sha1_text(bytes_of(&expected->shard, sizeof(expected->shard)), id); /* as clients see it */
+        snprintf(error, CONFLICT_ERROR_SIZE,
+                 CODE "%s:%u expects another shard at this address: start that shard from its old "
+                      "data directories or, if they are lost, run CLUSTER FORGET %s FORCE "
+                      "there (add VACANT to restore a backup), and then CLUSTER MEET %s %u here",
+                 expected->by.host, expected->by.port, id, expected->by.host, expected->by.port);
+    }
+}
+
+bool conflict_tend(struct server *server) {
+    struct conflict *conflict = &server->conflict;
+    uint64_t now_us = server->turn_began_us;
+    bool is_first = conflict->phase == CONFLICT_UNCHECKED;
+    if (LIKELY(!is_first && now_us < conflict->due_us) ||
+        replica_state(server->replica) != REPLICA_RUNNING)
+        return false;
+    if (conflict->began_us == 0) conflict->began_us = now_us;
+    conflict->due_us = now_us + check_again_us;
+    bool is_complete = check_list(server) && !may_replace_shard(server);
+    char error[CONFLICT_ERROR_SIZE];
+    describe(server, error);
+    if (error[0] == '\0' && is_first && !is_complete &&
+        now_us - conflict->began_us < first_check_us)
+        return false;
+    if (error[0] != '\0' && !conflict_exists(server))
+        log_line(&server->log, LOG_LEVEL_WARNING, "Not serving clients: %s", error + strlen(CODE));
+    if (error[0] == '\0' && conflict_exists(server))
+        log_line(&server->log, LOG_LEVEL_NOTICE, "Serving clients again: the conflict has ended");
+    memcpy(conflict->error, error, strlen(error) + 1);
+    conflict->phase = error[0] == '\0' ? CONFLICT_NONE : CONFLICT_FOUND;
+    return is_first;
+}
+
+bool conflict_concerns(const struct command *command) {
+    bool uses_data = command->place == COMMAND_LOG || command->place == COMMAND_READ ||
+                     (command->flags & (COMMAND_WRITE | COMMAND_READONLY | COMMAND_SCRIPTED)) != 0;
+    return (uses_data && (command->flags & (COMMAND_ADMIN | COMMAND_NO_AUTH)) == 0) ||
+           strcmp(command->name, "exec") == 0;
+}
+
+const char *conflict_text(const struct server *server) {
+    return conflict_exists(server) ? server->conflict.error + strlen(CODE) : "";
+}

@@ -8,14 +8,14 @@ from harness import build
 SHAPES = {"one node": (1, 0), "three nodes": (3, 0), "witness": (2, 1)}  # a shard's data nodes and witnesses
 LAYOUTS = ("no cluster mode", "one shard", "shards")
 UPGRADES = {"upgrade from 0.12": "6e87958", "upgrade from 0.21": "966e146", "upgrade from 0.22": "74968c4",
-            "upgrade from 0.23": "d04f3b0"}
+            "upgrade from 0.23": "d04f3b0", "upgrade from 0.24": "7965ca1"}
 MEMORY_MODES = ("volatile eviction", "allkeys eviction", "limited defaults")
 # Their probabilities, in the order in which a seed draws them.
 OPTIONS = {**dict.fromkeys(("standalone port", "sentinel", "io-threads", "tls", "history", "modules", "indexes",
                             "feeds", "resp3"), 0.65),
            **dict.fromkeys(("replica", "upgrade from 0.12", "upgrade from 0.21", *MEMORY_MODES, "slow disk"), 0.3)}
 # These are drawn after the others, so that a new one does not change which of those a seed has.
-LATER_OPTIONS = {"upgrade from 0.22": 0.4, "unsynced": 0.6, "upgrade from 0.23": 0.4}
+LATER_OPTIONS = {"upgrade from 0.22": 0.4, "unsynced": 0.6, "upgrade from 0.23": 0.4, "upgrade from 0.24": 0.4}
 FAULTS = ("kill", "restart", "power loss", "pause", "partition", "hung disk", "full disk", "lost volume",
           "overlapping faults")
 # An installation has all of these that its other features allow.

@@ -185,12 +185,6 @@
     DIRECTIVE(CLUSTER_PRECHECK,                                                                    \
         "Whether this node counts the commands that a standalone port would refuse or split in "   \
         "a cluster of several shards. RAFT PRECHECK shows them.")                                  \
-    DIRECTIVE(CLUSTER_PRECHECK_ENFORCE,                                                            \
-        "Whether a second shard is refused while this node's standalone clients have sent "        \
-        "commands within a day that it would break.")                                              \
-    DIRECTIVE(STANDALONE_STRICT_SCRIPTS,                                                           \
-        "With several shards, whether the standalone port refuses a script that uses several "     \
-        "slots or all keys before its first write. auto becomes yes when a second shard joins.")   \
     SECTION("Following a Redis")                                                                   \
     DIRECTIVE(REPLICAOF,                                                                           \
         "The host and port of a Redis that the cluster follows. It applies at bootstrap, and "     \
@@ -318,11 +312,8 @@
     DIRECTIVE(DATABASES,                                                                           \
         "The number of databases. A value above 16 also raises that of an existing cluster.")      \
     DIRECTIVE(REDIS_COMPATIBILITY,                                                                 \
-        "The Redis version whose replies are used where versions differ: 7.0 or 8.")               \
-    DIRECTIVE(REPORTED_VERSION,                                                                    \
-        "The version that INFO, HELLO and scripts report. With auto, redis-compatibility "         \
-        "selects it. A cluster that was upgraded, or bootstrapped with redis-compatibility, "      \
-        "has auto.")                                                                               \
+        "The Redis whose replies and version number are used: 7.0 or 8. Without it, the data of "  \
+        "a Redis up to 7.0 selects 7.0.")                                                          \
     DIRECTIVE(MAXMEMORY,                                                                           \
         "The memory limit for the data. Above it, keys are evicted or writes are rejected. 0 "     \
         "means no limit. A percentage, such as 70%, refers to the machine's memory, the limit "    \
@@ -423,9 +414,6 @@
     DIRECTIVE(RENAME_COMMAND,                                                                      \
         "Takes a command and its new name, and may be repeated. An empty name disables the "       \
         "command. Clients follow the lines of their node, and scripts those of all nodes.")        \
-    DIRECTIVE(LUA_RENAME_COMMANDS,                                                                 \
-        "Scripts and functions follow rename-command, as in Redis. In a cluster that was "         \
-        "upgraded from a release without it, it is off until you set it.")                         \
     DIRECTIVE(LUA_ACCEPT_PROBE,                                                                    \
         "Allows a build whose Lua computes differently to replay the scripts in the Raft log, "    \
         "which may change the data. The start-up error gives the value, which is valid only for "  \

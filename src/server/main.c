@@ -262,9 +262,8 @@ static void log_suspect_values(const struct server *server) {
 static void log_banner(const struct server *server) {
     const char *path = server->config_path.size > 0 ? server->config_path.data : "none";
     log_line(&server->log, LOG_LEVEL_NOTICE,
-             "Hamok %s (Redis %s commands), PID: %d, port %lld, data in %s, config file: %s",
-             HAMOK_VERSION, REDIS_VERSION, (int)getpid(),
-             (long long)config_own_port(&server->config),
+             "Hamok %s, PID: %d, port %lld, data in %s, config file: %s", HAMOK_VERSION,
+             (int)getpid(), (long long)config_own_port(&server->config),
              config_is_memory_only(&server->config) ? "memory" : server->directory, path);
 }
 

@@ -8,6 +8,7 @@
 #include "base/number.h"
 #include "storages/core/command/module_table.h"
 #include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/compatibility.h"
 #include "storages/core/keyspace/events.h"
 #include "storages/core/keyspace/key_usage.h"
 #include "storages/core/keyspace/storages.h"
@@ -38,6 +39,30 @@ static bool is_cluster_enabled(const struct setting *setting) {
 static bool is_renamed_commands(const struct setting *setting) {
     return setting != NULL &&
            setting->offset == offsetof(struct storages_settings, renamed_commands_hash);
+}
+
+static bool is_compatibility(const struct setting *setting) {
+    return setting->offset == offsetof(struct storages_settings, redis_compatibility);
+}
+
+/* NX: only what the log has not told yet. */
+static bool only_if_untold(const struct command_call *call) {
+    return call->count % 2 != 0 && command_option(call, 2, "NX");
+}
+
+/* The reason why a setting without a choice can't have this value, or NULL. The first settings of a
+ * cluster, which include the timing or have NX, may restore the version of a backup. */
+static const char *why_fixed(const struct command_call *call, const struct setting *setting,
+                             int64_t value) {
+    struct storages_settings present = *storages_settings(call->storages), wanted = present;
+    *settings_field_of(&wanted, setting) = value;
+    if (!command_has_level(call, LEVEL_OF_ONE_VERSION) || is_compatibility(setting) ||
+        only_if_untold(call) || present.raft_heartbeat_interval == 0)
+        return NULL;
+    if (compatibility_reports_redis_8(&wanted) != compatibility_reports_redis_8(&present))
+        return "set redis-compatibility, which selects the version too";
+    bool is_safe = wanted.lua_rename_commands != 0 && wanted.strict_scripts != STRICT_SCRIPTS_NO;
+    return is_safe ? NULL : "it is always yes";
 }
 
 /* Whether the pair at `at` turns cluster mode on, and keeps the other databases in use. */
@@ -121,11 +146,6 @@ static bool fit_together(const struct storages_settings *all) {
            all->raft_election_timeout >= 2 * all->raft_heartbeat_interval;
 }
 
-/* NX: only what the log has not told yet. */
-static bool only_if_untold(const struct command_call *call) {
-    return call->count % 2 != 0 && command_option(call, 2, "NX");
-}
-
 static uint32_t first_pair(const struct command_call *call) {
     return only_if_untold(call) ? 3 : 2;
 }
@@ -170,6 +190,11 @@ static bool check_pairs(struct command_call *call) {
     int64_t value;
     for (uint32_t at = first_pair(call); at < call->count; at += 2) {
         if (!read_pair(call, at, &setting, &value)) return false;
+        const char *reason = why_fixed(call, setting, value);
+        if (reason != NULL) {
+            reply_error_format(call->reply, "ERR %s can't be changed: %s", setting->name, reason);
+            return false;
+        }
         if (!is_passed_over(call, setting, value)) *settings_field_of(&wanted, setting) = value;
     }
     if (fit_together(&wanted)) return allows_cluster_mode(call, &wanted);
@@ -234,6 +259,8 @@ static void run_set(struct command_call *call) {
         if (is_passed_over(call, setting, value)) continue;
         if (!only_if_untold(call)) note_change(call, setting, value);
         *settings_field_of(storages_settings(call->storages), setting) = value;
+        if (is_compatibility(setting) && command_has_level(call, LEVEL_OF_ONE_VERSION))
+            storages_settings(call->storages)->redis_version = REDIS_VERSION_AUTO;
         storages_mix_digest(call->storages, hash_bytes(bytes_of_text(setting->name), 0));
         storages_mix_digest(call->storages, (uint64_t)value);
     }

@@ -29,7 +29,6 @@ struct aof_reader {
     bool in_group;
     struct buffer reply;
     uint8_t db;
-    bool runs_as_redis_8; /* the base file's writer is newer than Redis 7.0 */
     bool is_of_valkey;
     bool is_relaxed;
     int64_t moment_ms; /* the last that a command of streams told */
@@ -140,7 +139,7 @@ static void run_as_in_redis(const struct aof_reader *reader, struct command_call
     int64_t limit = settings->proto_max_bulk_len, lua_memory = settings->lua_memory;
     settings->proto_max_bulk_len = INT64_MAX;
     settings->lua_memory = LUA_MEMORY_MAX;
-    if (reader->runs_as_redis_8) settings->redis_compatibility = COMPATIBILITY_REDIS_8;
+    if (reader->statistics.has_newer_base) settings->redis_compatibility = COMPATIBILITY_REDIS_8;
     settings->rdb_version_is_relaxed = reader->is_relaxed;
     call->storages->runs_valkey = reader->is_of_valkey;
     storages_run(call);
@@ -345,9 +344,8 @@ static bool feed_rdb(struct aof_reader *reader, struct bytes bytes) {
     reader->statistics.skipped_modules = rdb_reader_statistics(reader->rdb).skipped_modules;
     reader->statistics.unknown_version = rdb_reader_statistics(reader->rdb).unknown_version;
     storages_need_modules(reader->storages, rdb_reader_statistics(reader->rdb).modules);
-    reader->statistics.has_newer_base = rdb_reader_is_of_redis_8(reader->rdb);
-    reader->runs_as_redis_8 =
-        reader->statistics.has_newer_base || rdb_reader_writer_is_newer(reader->rdb, LEVEL_NEWEST);
+    reader->statistics.has_newer_base = rdb_reader_is_of_redis_8(reader->rdb) ||
+                                        rdb_reader_writer_is_newer(reader->rdb, LEVEL_NEWEST);
     reader->is_of_valkey = rdb_reader_writer_is_valkey(reader->rdb);
     buffer_append_bytes(&reader->input, rdb_reader_rest(reader->rdb));
     rdb_reader_destroy(reader->rdb);

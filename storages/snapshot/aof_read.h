@@ -41,7 +41,7 @@ enum rdb_remedy aof_reader_remedy(const struct aof_reader *reader);
 struct aof_statistics {
     uint64_t commands;                   /* run */
     uint64_t failed_scripts;             /* of these, the scripts that returned an error */
-    bool has_newer_base;                 /* rdb_reader_is_of_redis_8() */
+    bool has_newer_base;                 /* its writer is newer than Redis 7.0 */
     struct module_names skipped_modules; /* of the base */
     unsigned unknown_version; /* of the base or a payload; see struct rdb_read_statistics */
 };

@@ -47,6 +47,18 @@ uint32_t live_load_library_count(const struct storages *storages) {
     return has_all ? libraries_count(&storages->libraries) : 0;
 }
 
+void live_load_adopt_replies(struct storages *storages) {
+    struct storages_settings *settings = &storages->settings;
+    enum redis_version version;
+    if (storages->level < LEVEL_OF_ONE_VERSION || !storages_replies_as_redis_8(storages) ||
+        settings->redis_version == REDIS_VERSION_AUTO ||
+        !rdb_reader_has_old_replies(storages->source_reader, &version))
+        return;
+    settings->redis_compatibility = COMPATIBILITY_REDIS_7_0;
+    settings->redis_version = version;
+    storages_mix_digest(storages, settings_digest(settings, 0));
+}
+
 void live_load_finish(struct storages *storages) {
     storages_need_modules(storages, rdb_reader_statistics(storages->source_reader).modules);
     storages_drop_source_reader(storages);

@@ -12,7 +12,9 @@ enum error live_load_feed(struct storages *storages, struct bytes piece) MUST_US
 /* The function libraries of the file that is being loaded. 0 until its head is read, which normally
  * has them all. */
 uint32_t live_load_library_count(const struct storages *storages);
-/* After rdb_reader_end() has succeeded. */
+/* These two follow a successful rdb_reader_end(). The first is for a file that comes with other
+ * programs. If they had the replies of Redis 7.0, it replaces the default of a new cluster. */
+void live_load_adopt_replies(struct storages *storages);
 void live_load_finish(struct storages *storages);
 /* Deletes what has been loaded. */
 void live_load_drop(struct storages *storages);

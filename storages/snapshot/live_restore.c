@@ -35,6 +35,7 @@ void live_restore_clear(struct storages *storages, uint64_t id) {
 }
 
 static void complete_restore(struct storages *storages) {
+    live_load_adopt_replies(storages);
     live_load_finish(storages);
     /* The flush has hit only the watches of keys that existed. */
     watch_ring_note_slots(&storages->touches, (struct slot_range){0, SLOT_COUNT - 1});

@@ -53,6 +53,7 @@ struct rdb_reader {
     struct buffer carry;    /* what was left over of the piece before */
 
     bool is_ours, head_is_read, data_has_begun, complete;
+    int64_t compatibility, version; /* the settings in a file of ours */
     uint8_t db;
     unsigned databases_digested; /* RDB_LITERAL: below this */
     bool has_size;               /* of the database, from RDB_RESIZE */
@@ -673,6 +674,10 @@ static enum rdb_progress state_aux_value(struct rdb_reader *reader) {
     if (progress != RDB_GO_ON) return progress;
     reader->state = state_opcode;
     struct bytes name = buffer_bytes(&reader->name);
+    if (bytes_equal(name, BYTES(RDB_AUX_SETTING "redis-compatibility")))
+        (void)number_parse_i64(value, &reader->compatibility);
+    if (bytes_equal(name, BYTES(RDB_AUX_SETTING "redis-version")))
+        (void)number_parse_i64(value, &reader->version);
     bool is_kept =
         reader->options.keeps_configuration && part_has_flag(reader, name, PART_IS_CONFIGURATION);
     if (is_kept || !begins_with(name, BYTES(RDB_OUR_PREFIX)))
@@ -1054,6 +1059,16 @@ bool rdb_reader_writer_is_newer(const struct rdb_reader *reader, uint32_t level)
     if (!rdb_reader_find_pair(reader, BYTES("redis-ver"), &version)) return false;
     bool has_one_digit = version.size > 1 && version.data[1] == '.';
     return !has_one_digit || bytes_compare(version, BYTES("7.1")) > 0;
+}
+
+bool rdb_reader_has_old_replies(const struct rdb_reader *reader, enum redis_version *version) {
+    *version = reader->version == REDIS_VERSION_8_6 ? REDIS_VERSION_8_6 : REDIS_VERSION_AUTO;
+    if (reader->is_ours) return reader->compatibility != COMPATIBILITY_REDIS_8;
+    /* Redis names itself from RDB 7 on. The full sync of another Hamok does not. */
+    struct bytes writer;
+    if (!rdb_reader_find_pair(reader, BYTES("redis-ver"), &writer))
+        return reader->loader.source.version < 7;
+    return !rdb_reader_is_of_redis_8(reader) && !rdb_reader_writer_is_newer(reader, LEVEL_NEWEST);
 }
 
 struct bytes rdb_reader_rest(const struct rdb_reader *reader) {

@@ -23,6 +23,7 @@
 #include "base/bytes.h"
 #include "base/error.h"
 #include "storages/core/structures/module_names.h"
+#include "storages/core/structures/setting_rows.h"
 
 struct item;
 struct storages;
@@ -75,6 +76,9 @@ bool rdb_reader_is_complete(const struct rdb_reader *reader);
 /* For a complete file: whether it needs LEVEL_OF_REDIS_8, because of its version or because it has
  * field expiry. The releases before that level refuse exactly these files. */
 bool rdb_reader_is_of_redis_8(const struct rdb_reader *reader);
+/* For a complete file: whether its writer had the replies of Redis 7.0 or older. `version` gets the
+ * redis-version that goes with them. */
+bool rdb_reader_has_old_replies(const struct rdb_reader *reader, enum redis_version *version);
 bool rdb_reader_writer_is_valkey(const struct rdb_reader *reader);
 /* Whether the file names a writer that runs commands as Redis 7.2 and later do, which includes
  * Valkey. Below LEVEL_OF_VALKEY_SOURCE only `redis-ver` is read, which Valkey 8 and 9 omit. */

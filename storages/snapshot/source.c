@@ -195,6 +195,7 @@ void source_finish_sync(struct storages *storages) {
     source->is_redis_8 = rdb_reader_writer_is_newer(storages->source_reader, storages->level);
     source->is_valkey = storages->level >= LEVEL_OF_VALKEY_GROUPS &&
                         rdb_reader_writer_is_valkey(storages->source_reader);
+    if (source->may_replace) live_load_adopt_replies(storages);
     source->db = stream_database(storages->source_reader);
     source->total_bytes = source->loaded_bytes;
     source->phase = SOURCE_STREAMING;

@@ -66,7 +66,7 @@ def judge():
 
 @pytest.fixture
 def servers():
-    with RedisServer() as redis, nodes.Cluster(build.SERVER, 1) as (node,):
+    with RedisServer() as redis, nodes.Cluster(build.SERVER, 1, nodes.AS_REDIS_7) as (node,):
         yield sides.Side("redis", redis.address), sides.Side("hamok", node.address)
 
 

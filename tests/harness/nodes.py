@@ -20,6 +20,8 @@ PEER_PORT_DISTANCE = 10000
 PORTS = range(16000, 20000)
 # Arguments for a case that causes its own elections, and must see no other on a loaded machine.
 CALM = ["--raft-election-timeout", "2000", "--raft-heartbeat-interval", "50"]
+# Arguments for a case that compares replies with those of Redis 7.0.
+AS_REDIS_7 = ["--redis-compatibility", "7.0"]
 
 
 def is_free(port):

@@ -33,9 +33,6 @@ def hamok(files, arguments=(), configuration=None):
 
 
 def expect_setting(node, value, text):
-    """The bootstrap logs its choice before the node serves, and writes it to the Raft log soon after."""
-    is_chosen = 'Bootstrap: redis-compatibility is "8"' in node.log()
-    expect(is_chosen, value == "8", f"{text}: the bootstrap chooses 8")
     await_fact(lambda: node.client("CONFIG", "GET", "redis-compatibility")[1] == value,
                f"{text}: redis-compatibility is {value}")
 
@@ -198,7 +195,7 @@ def test_configuration(recording, directory):
     joined.write_text("".join(part.read_text() for part in parts if part.exists()))
     with hamok({"file": joined}, configuration="file") as (node,):
         expect_users(node, f"{recording.name}: CONFIG REWRITE")
-        expect_setting(node, "7.0", "a configuration file does not select the setting")
+        expect_setting(node, "8", "a configuration file does not select the setting")
         expect_in(node.log(), "locale-collate")
         expect(node.client("CONFIG", "REWRITE"), "OK", "our CONFIG REWRITE of their file")
     with hamok({"users.acl": recording / "users.acl"}, ["--aclfile", "users.acl"]) as (node,):
@@ -218,9 +215,9 @@ def test_newer_directives(directory):
         expect(client("SLOWLOG", "GET", 1)[0][3], ["MGET", "long... (2 more bytes)", "... (2 more arguments)"],
                "the limits of the slow log")
         expect(client("CONFIG", "GET", "lookahead"), ["lookahead", "16"], "a newer directive by name")
-        expect(client("CONFIG", "GET", "lookah*"), [], "by pattern under 7.0")
-        client("CONFIG", "SET", "redis-compatibility", 8)
         expect(client("CONFIG", "GET", "lookah*"), ["lookahead", "16"], "by pattern under 8")
+        client("CONFIG", "SET", "redis-compatibility", "7.0")
+        expect(client("CONFIG", "GET", "lookah*"), [], "by pattern under 7.0")
     expect_in(refusal({}, ["--import-mode", "yes"]), "expiry and eviction cannot be suspended")
     expect_in(refusal({}, ["--unixsocket", "socket", "--unixsocketgroup", "no-such-group"]), "there is no group")
 

@@ -1,15 +1,14 @@
-"""An upgrade with `rename-command` lines changes no script until the operator opts in."""
+"""An upgrade with `rename-command` lines makes scripts follow them when the last node is upgraded."""
 import pathlib
 
 import pytest
 
 from harness import build, nodes
 from harness.checks import check, expect
-from harness.replicas import await_log
 from harness.waits import await_fact
 from versions import old_releases
 
-pytestmark = [pytest.mark.full, old_releases.MAY_COMPILE]
+pytestmark = [pytest.mark.long, old_releases.MAY_COMPILE]
 
 RELEASE = "74968c4"
 UNKNOWN = "-ERR Unknown Redis command called from script"
@@ -25,14 +24,12 @@ def test_upgrade():
             await_fact(lambda node=node: "level 22\n" in pathlib.Path(node.directory, "node").read_text(),
                        "the directory records the level, so that edits are detected")
         for node in members:
+            expect(replies(node), [None, UNKNOWN], "scripts keep the original names")
             node.kill()
             node.command[0] = build.SERVER
             node.start()
             nodes.wait_until_served(members)
-            expect(replies(node), [None, UNKNOWN], "scripts keep the original names")
-            await_log(node, "Scripts can call get despite rename-command")
             check(isinstance(node.do("CLIENT", "KILL", "USER", "default"), int), "CLIENT KILL USER replies")
             check(nodes.equal_states(members), "all nodes come to one state")
-        nodes.await_ok(members[0], "CONFIG SET lua-rename-commands yes")
         await_fact(lambda: replies(members[1]) == [UNKNOWN, None], "scripts follow the lines")
         check(nodes.equal_states(members), "all nodes come to one state")

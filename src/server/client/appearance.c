@@ -57,10 +57,7 @@ const char *appearance_redis_version(const struct server *server) {
     if (awaits_settings &&
         CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL) >= LEVEL_OF_REDIS_VERSION) {
         const struct bootstrap_plan *plan = server->startup->plan;
-        settings.redis_version =
-            bootstrap_plan_redis_version(plan != NULL ? plan : bootstrap_own_plan(server), true);
-        settings.redis_compatibility =
-            bootstrap_own_plan(server)->settings[CONFIG_REDIS_COMPATIBILITY_ROW].value;
+        bootstrap_plan_replies(plan != NULL ? plan : bootstrap_own_plan(server), true, &settings);
     }
     return compatibility_version_text(&settings);
 }

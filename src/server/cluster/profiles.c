@@ -241,8 +241,7 @@ bool profiles_object_to_shards(void *context, char *reason, size_t size) {
     uint32_t id = (uint32_t)__builtin_ctz(nodes);
     (void)snprintf(reason, size,
                    "has clients that a second shard would break (%s). On its node %u, see RAFT "
-                   "PRECHECK, correct them and run CONFIG RESETSTAT; or go on anyway with CONFIG "
-                   "SET cluster-precheck-enforce no",
+                   "PRECHECK, correct them and run CONFIG RESETSTAT",
                    id == server->identity.id ? server->breakage
                                              : server->profiles->of[id].profile.breakage,
                    id);

@@ -569,16 +569,18 @@ static bool has_line_for_default(const struct config *config) {
 
 /* A line for "default" would override a later edit of requirepass, so it is not added needlessly.
  */
-static void set_user_lines(struct config *config, struct bytes users) {
+static void set_user_lines(struct config *config, struct bytes users, bool as_redis_8) {
     struct buffer implied = {0}, kept = {0};
     struct bytes password = CONFIG_BYTES(config, REQUIREPASS);
-    char rule[1 + PASSWORD_SIZE + 1] = "nopass";
+    char rule[2 + PASSWORD_SIZE + 1] = "";
     if (password.size > 0) {
-        rule[0] = '#';
-        password_digest(password, rule + 1);
+        memcpy(rule, " #", 2);
+        password_digest(password, rule + 2);
     }
     if (!has_line_for_default(config))
-        buffer_append_format(&implied, "user default on %s ~* &* +@all", rule);
+        buffer_append_format(&implied, "user default on%s%s%s ~* &* +@all",
+                             password.size > 0 ? "" : " nopass",
+                             as_redis_8 ? " sanitize-payload" : "", rule);
     for (struct bytes line; config_next_line(&users, &line);) {
         if (bytes_equal(line, buffer_bytes(&implied))) continue;
         buffer_append_bytes(&kept, line);
@@ -600,7 +602,7 @@ static void refresh_users(const struct command_call *call) {
     if (!are_told && CONFIG_STRING(config, USER)[0] == '\0') return;
     struct buffer text = {0};
     acl_print_users(call, &text);
-    set_user_lines(config, buffer_bytes(&text));
+    set_user_lines(config, buffer_bytes(&text), storages_replies_as_redis_8(call->storages));
     buffer_clear(&text);
 }
 

@@ -12,7 +12,7 @@
 #include "raft/core/raft.h"
 #include "src/server/config/config_text.h"
 #include "storages/core/command/module_table.h"
-#include "storages/core/structures/setting_rows.h"
+#include "storages/core/structures/settings.h"
 
 static bool is_valid(enum config_id id, int64_t value) {
     const struct config_row *row = &config_rows[id];
@@ -35,12 +35,15 @@ bool bootstrap_plan_keeps_modules(const struct bootstrap_plan *plan, const struc
     return level >= LEVEL_OF_MODULES && (is_planned || config_chooses_modules(config));
 }
 
-int64_t bootstrap_plan_redis_version(const struct bootstrap_plan *plan, bool is_new_cluster) {
-    const struct planned_setting *settings = plan->settings;
-    if (settings[CONFIG_REPORTED_VERSION_ROW].source != SETTING_DEFAULT)
-        return settings[CONFIG_REPORTED_VERSION_ROW].value;
-    bool follows_replies = settings[CONFIG_REDIS_COMPATIBILITY_ROW].source == SETTING_FROM_FILE;
-    return is_new_cluster && !follows_replies ? REDIS_VERSION_8_6 : REDIS_VERSION_AUTO;
+void bootstrap_plan_replies(const struct bootstrap_plan *plan, bool is_new_cluster,
+                            struct storages_settings *settings) {
+    const struct planned_setting *replies = &plan->settings[CONFIG_REDIS_COMPATIBILITY_ROW];
+    const struct planned_setting *version = &plan->settings[CONFIG_REPORTED_VERSION_ROW];
+    bool is_default = replies->source == SETTING_DEFAULT && is_new_cluster;
+    settings->redis_compatibility = is_default ? COMPATIBILITY_REDIS_8 : replies->value;
+    settings->redis_version = is_default ? REDIS_VERSION_8_6 : REDIS_VERSION_AUTO;
+    if (replies->source == SETTING_FROM_BACKUP && version->source == SETTING_FROM_BACKUP)
+        settings->redis_version = version->value;
 }
 
 /* --- merging ---------------------------------------------------------------------------------- */

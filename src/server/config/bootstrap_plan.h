@@ -46,9 +46,11 @@ bool bootstrap_plans_have_data_node(const struct bootstrap_plan *plans, uint32_t
  * (SOURCE_KEEP_MODULES). `plan` may be NULL. */
 bool bootstrap_plan_keeps_modules(const struct bootstrap_plan *plan, const struct config *config,
                                   uint32_t level);
-/* The planned `redis-version`. Its default applies only to a new cluster, and only if no
- * configuration has `redis-compatibility`. */
-int64_t bootstrap_plan_redis_version(const struct bootstrap_plan *plan, bool is_new_cluster);
+/* Assigns the planned `redis-compatibility` and `redis-version`. Their defaults apply only to a new
+ * cluster, because the scripts of another may have stored numbers in the form of Redis 7.0. */
+struct storages_settings;
+void bootstrap_plan_replies(const struct bootstrap_plan *plan, bool is_new_cluster,
+                            struct storages_settings *settings);
 
 /* Text, for peers and for the file `bootstrap`. Decoding skips settings that this version does not
  * accept, and returns false if the text is malformed. */

@@ -172,6 +172,10 @@ bool config_guards_peers(const struct config *config);
 /* Whether it has `enabled-modules` or a `loadmodule` line. */
 bool config_chooses_modules(const struct config *config);
 bool config_is_witness(const struct config *config);
+/* A cluster setting that exists for old logs and backups. Its directive has no effect. */
+static inline bool config_has_no_choice(enum config_id id) {
+    return (config_rows[id].flags & CONFIG_CLUSTER) != 0 && config_rows[id].note != NULL;
+}
 /* `raft-log no`: persistence/memory_only.h. */
 static inline bool config_is_memory_only(const struct config *config) {
     return !CONFIG_IS_ON(config, RAFT_LOG);

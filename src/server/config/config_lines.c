@@ -37,7 +37,8 @@ static enum config_line refuse_unknown(struct bytes name, struct buffer *error) 
     return CONFIG_LINE_WRONG;
 }
 
-enum config_id config_script_denial(struct bytes command) {
+/* The cluster setting that hides this command from scripts; CONFIG_ROW_COUNT if it has none. */
+static enum config_id script_denial(struct bytes command) {
     char name[64];
     snprintf(name, sizeof(name), "lua-deny-%.*s", (int)command.size,
              command.size > 0 ? command.data : "");
@@ -46,7 +47,7 @@ enum config_id config_script_denial(struct bytes command) {
 
 /* The setting's own line takes precedence, wherever it is. */
 static void deny_in_scripts(struct config *config, struct bytes command) {
-    enum config_id id = config_script_denial(command);
+    enum config_id id = script_denial(command);
     if (id == CONFIG_ROW_COUNT || config->values[id].given) return;
     config->values[id].number = 1;
     config->values[id].given = config->values[id].implied = true;
@@ -199,7 +200,7 @@ static bool is_automatic(const struct config *config, enum config_id id) {
     if ((config_rows[id].flags & CONFIG_CLUSTER) == 0 || (value->given && !value->implied))
         return false;
     return value->number == config_rows[id].setting_default || id == CONFIG_ENABLED_MODULES_ROW ||
-           id == CONFIG_STANDALONE_STRICT_SCRIPTS_ROW || id == CONFIG_LUA_DENY_FLUSHALL_ROW ||
+           config_has_no_choice(id) || id == CONFIG_LUA_DENY_FLUSHALL_ROW ||
            id == CONFIG_LUA_DENY_FLUSHDB_ROW || id == CONFIG_LUA_DENY_KEYS_ROW;
 }
 

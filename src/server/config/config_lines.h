@@ -26,6 +26,3 @@ bool config_line_has_comment(struct bytes line);
  * which may be NULL, is not added, because the line would override a later change there. */
 void config_rewrite(const struct config *config, const struct config *environment, struct bytes old,
                     struct buffer *out);
-
-/* The cluster setting that hides this command from scripts; CONFIG_ROW_COUNT if it has none. */
-enum config_id config_script_denial(struct bytes command);

@@ -74,7 +74,8 @@
     SETTING(LUA_DENY_FLUSHALL, NULL, NULL, CONFIG_MUTABLE, CONFIG_YES_NO)                          \
     SETTING(LUA_DENY_FLUSHDB, NULL, NULL, CONFIG_MUTABLE, CONFIG_YES_NO)                           \
     SETTING(LUA_DENY_KEYS, NULL, NULL, CONFIG_MUTABLE, CONFIG_YES_NO)                              \
-    SETTING(LUA_RENAME_COMMANDS, NULL, "yes", CONFIG_MUTABLE, CONFIG_YES_NO)                       \
+    SETTING(LUA_RENAME_COMMANDS, NULL, "yes", CONFIG_MUTABLE | CONFIG_RESTRICTS, CONFIG_YES_NO,    \
+      .note = "scripts always follow rename-command")                                              \
     /* config_lines.c reads its lines. The number is the hash of config.renamed_commands. */       \
     SETTING(RENAME_COMMAND, NULL, NULL, CONFIG_FILE_ONLY | CONFIG_SECRET, CONFIG_AS_INTEGER)       \
     X(UNAUTHENTICATED_TIMEOUT, "unauthenticated-timeout", NULL, "60",                              \
@@ -155,8 +156,9 @@
       0, CONFIG_NOTE_MODULES, CONFIG_CHOICE_OF(protection))                                        \
     /* keyspace */                                                                                 \
     SETTING(DATABASES, NULL, NULL, CONFIG_CUT, CONFIG_AS_INTEGER)                                  \
-    SETTING(REDIS_COMPATIBILITY, NULL, NULL, CONFIG_MUTABLE, CONFIG_CHOICE_OF(compatibility))      \
-    SETTING(REPORTED_VERSION, NULL, "8.6.0", CONFIG_MUTABLE, CONFIG_CHOICE_OF(version))            \
+    SETTING(REDIS_COMPATIBILITY, NULL, "8", CONFIG_MUTABLE, CONFIG_CHOICE_OF(compatibility))       \
+    SETTING(REPORTED_VERSION, NULL, "8.6.0", CONFIG_MUTABLE | CONFIG_RESTRICTS,                    \
+      CONFIG_CHOICE_OF(version), .note = "redis-compatibility selects the version")                \
     SETTING(MAXMEMORY, NULL, "0", CONFIG_MUTABLE | CONFIG_PER_NODE, CONFIG_AS_MEMORY)              \
     SETTING(MAXMEMORY_POLICY, NULL, NULL, CONFIG_MUTABLE, CONFIG_CHOICE_OF(eviction))              \
     SETTING(MAXMEMORY_SAMPLES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                      \
@@ -433,9 +435,10 @@
       CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(pipeline_order))                                      \
     X(STANDALONE_SPLIT, "standalone-split", NULL, "yes", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)      \
     X(CLUSTER_PRECHECK, "cluster-precheck", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)       \
-    X(CLUSTER_PRECHECK_ENFORCE, "cluster-precheck-enforce", NULL, "yes",                           \
-      CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                                         \
-    SETTING(STANDALONE_STRICT_SCRIPTS, NULL, NULL, CONFIG_MUTABLE, CONFIG_CHOICE_OF(strictness))   \
+    X(CLUSTER_PRECHECK_ENFORCE, "cluster-precheck-enforce", NULL, "yes", CONFIG_RESTRICTS,         \
+      "a second shard is always refused while it would break clients", CONFIG_YES_NO)              \
+    SETTING(STANDALONE_STRICT_SCRIPTS, NULL, "yes", CONFIG_MUTABLE | CONFIG_RESTRICTS,             \
+      CONFIG_CHOICE_OF(strictness), .note = "scripts always follow the rules for several shards")  \
     /* Sentinel */                                                                                 \
     X(SENTINEL_PORT, "sentinel-port", NULL, "0", 0, NULL, CONFIG_INTEGER_OF(0, 65535))             \
     X(SENTINEL_TLS_PORT, "sentinel-tls-port", NULL, "0", 0, NULL, CONFIG_INTEGER_OF(0, 65535))     \

@@ -82,8 +82,7 @@ const struct precheck *observer_precheck(const struct observer *observer) {
 
 void observer_describe_breakage(const struct server *server, char *text, size_t size) {
     text[0] = '\0';
-    if (server->observer->precheck != NULL &&
-        CONFIG_IS_ON(&server->config, CLUSTER_PRECHECK_ENFORCE))
+    if (server->observer->precheck != NULL)
         precheck_summarize(server->observer->precheck, text, size);
 }
 

@@ -32,6 +32,7 @@ struct bootstrap {
 /* The two timeouts must fit together, so they always come from the same source. */
 static bool is_given(const struct config *config, enum config_id id) {
     if (id == CONFIG_ENABLED_MODULES_ROW) return config_chooses_modules(config);
+    if (config_has_no_choice(id)) return false;
     if (id != CONFIG_RAFT_HEARTBEAT_INTERVAL_ROW && id != CONFIG_RAFT_ELECTION_TIMEOUT_ROW)
         return config->values[id].given;
     return CONFIG_IS_GIVEN(config, RAFT_HEARTBEAT_INTERVAL) ||
@@ -73,10 +74,11 @@ static bool find_number(const struct rdb_reader *reader, const char *prefix, con
 }
 
 /* Without a log, each start takes its settings from its configuration alone, as in Redis. But the
- * import of a file chooses these two, and must not change them at a restart. */
+ * import of a file chooses these, and must not change them at a restart. */
 static bool is_kept_without_log(struct bytes name) {
     return bytes_equal(name, BYTES("enabled-modules")) ||
-           bytes_equal(name, BYTES("redis-compatibility"));
+           bytes_equal(name, BYTES("redis-compatibility")) ||
+           bytes_equal(name, BYTES("redis-version"));
 }
 
 /* A backup omits a setting that has the value in `omitted`. In the backup of an older version that
@@ -89,7 +91,9 @@ static void take_settings(struct bootstrap_plan *own, const struct rdb_reader *r
         struct bytes name = bytes_of_text(settings_name(i));
         struct planned_setting setting = {.source = SETTING_FROM_BACKUP,
                                           .value = settings_value(omitted, i)};
-        if (own->settings[config_find(name)].source == SETTING_FROM_FILE) continue;
+        enum config_id id = config_find(name);
+        if (own->settings[id].source == SETTING_FROM_FILE) continue;
+        if (config_has_no_choice(id) && id != CONFIG_REPORTED_VERSION_ROW) continue;
         if (is_memory_only && !is_kept_without_log(name)) continue;
         if (find_number(reader, RDB_AUX_SETTING, settings_name(i), &setting.value) || is_current)
             (void)bootstrap_plan_set(own, name, setting);
@@ -131,13 +135,14 @@ bool bootstrap_take_feeds(struct server *server, const struct rdb_reader *reader
     return storages_restore_feeds(storages, feeds);
 }
 
-void bootstrap_prefer_redis_8(struct server *server) {
+void bootstrap_prefer_replies(struct server *server, bool is_redis_8) {
     struct planned_setting *setting =
         &server->bootstrap->own.settings[CONFIG_REDIS_COMPATIBILITY_ROW];
     bool has_level = CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL) >= LEVEL_OF_REDIS_8;
     if (has_level && setting->source == SETTING_DEFAULT)
-        *setting =
-            (struct planned_setting){.source = SETTING_FROM_BACKUP, .value = COMPATIBILITY_REDIS_8};
+        *setting = (struct planned_setting){.source = SETTING_FROM_BACKUP,
+                                            .value = is_redis_8 ? COMPATIBILITY_REDIS_8
+                                                                : COMPATIBILITY_REDIS_7_0};
 }
 
 void bootstrap_need_modules(struct server *server, uint8_t modules) {

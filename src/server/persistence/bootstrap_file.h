@@ -24,9 +24,9 @@ bool bootstrap_take_backup(struct server *server, const struct rdb_reader *reade
 /* The same for the backup's change feeds. */
 bool bootstrap_take_feeds(struct server *server, const struct rdb_reader *reader,
                           struct storages *storages) MUST_USE;
-/* After reading the initial data of a newer Redis or Valkey, whose clients expect its replies:
- * plans `redis-compatibility 8`, unless a configuration or the backup has that setting. */
-void bootstrap_prefer_redis_8(struct server *server);
+/* The programs that wrote the initial data expect the replies of their server. Plans that
+ * `redis-compatibility`, unless a configuration or the backup has the setting. */
+void bootstrap_prefer_replies(struct server *server, bool is_redis_8);
 /* The initial data uses these modules. They and those that they imply are on, unless the
  * configuration or a backup has a value. */
 void bootstrap_need_modules(struct server *server, uint8_t modules);

@@ -335,7 +335,8 @@ static bool finish_reading(struct import *import) {
     bool may_follow =
         !rdb_reader_is_ours(import->reader) || config_is_memory_only(&import->server->config);
     if (may_follow && continue_as_replica(import)) return true;
-    if (rdb_reader_is_of_redis_8(import->reader)) bootstrap_prefer_redis_8(import->server);
+    enum redis_version version;
+    bootstrap_prefer_replies(import->server, !rdb_reader_has_old_replies(import->reader, &version));
     take_slots(import);
     take_digest(import);
     struct rdb_read_statistics statistics = rdb_reader_statistics(import->reader);
@@ -405,7 +406,7 @@ static bool finish_log(struct import *import) {
                  import->name);
     if (take_modules(import) || has_bad_library(import, false)) return true;
     if (conflicts_with_cluster_mode(import) || continue_as_replica(import)) return true;
-    if (statistics.has_newer_base) bootstrap_prefer_redis_8(import->server);
+    bootstrap_prefer_replies(import->server, statistics.has_newer_base);
     take_digest(import);
     log_line(&import->server->log, LOG_LEVEL_NOTICE,
              "Imported %s: replayed %llu commands after its base, %llu MiB", import->name,

@@ -31,11 +31,20 @@ static void note_overridden_lines(struct configured *files, const struct config 
     log_arguments_end(&files->user_lines);
 }
 
+static int64_t standard_value(enum config_id id) {
+    struct config usual;
+    config_init(&usual);
+    int64_t value = usual.values[id].number;
+    config_clear(&usual);
+    return value;
+}
+
 void configured_set_directives(struct configured *files, const struct config *config) {
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         if ((config_rows[id].flags & CONFIG_CLUSTER) == 0) continue;
-        files->values[id] = config->values[id].number;
-        files->is_given[id] = config->values[id].given;
+        bool is_ignored = config_has_no_choice(id);
+        files->values[id] = is_ignored ? standard_value(id) : config->values[id].number;
+        files->is_given[id] = !is_ignored && config->values[id].given;
     }
     files->is_given[CONFIG_MAXMEMORY_ROW] = CONFIG_IS_GIVEN(config, MAXMEMORY);
     files->values[CONFIG_MAXMEMORY_ROW] =
@@ -120,11 +129,7 @@ void configured_print_default(const struct configured *files, struct buffer *lin
 
 int64_t configured_default(const struct storages *storages, enum config_id id) {
     if (id == CONFIG_ENABLED_MODULES_ROW) return modules_of_level(storages_level(storages));
-    struct config usual;
-    config_init(&usual);
-    int64_t value = usual.values[id].number;
-    config_clear(&usual);
-    return value;
+    return standard_value(id);
 }
 
 int64_t configured_value(const struct configured *files, struct storages *storages,

@@ -7,6 +7,7 @@
 #include "storages/core/acl/user_comparison.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/cluster/shard_state.h"
+#include "storages/core/keyspace/compatibility.h"
 #include "storages/core/keyspace/key_usage.h"
 #include "storages/core/structures/source_state.h"
 #include "storages/generic/cluster_mode.h"
@@ -152,6 +153,7 @@ static int64_t value_in_force(const struct step *step, enum config_id id) {
 
 static bool has_effect(const struct step *step, const struct config_item *item, enum config_id id) {
     const struct configured *files = &step->startup->files;
+    if (config_has_no_choice(id)) return false;
     /* Its lines are older than the setting, and reach the log when the feature level allows it. */
     if (id == CONFIG_RENAME_COMMAND_ROW) return script_names_are_supported(step);
     /* A new line above the default asks for at least that many, which databases_propose() gives. */
@@ -205,7 +207,11 @@ static struct edit_decision decide_setting(const struct step *step, const struct
     const struct past past = find_past(step, item);
     int64_t wanted = configured_value(&step->startup->files, step->storages, id);
     struct edit_decision decision = {.is_edit = is_changed(item, &past)};
-    if (!decision.is_edit || wanted == setting_in_force(step->storages, id, ~wanted))
+    const struct storages_settings *settings = storages_settings(step->storages);
+    bool changes_version = id == CONFIG_REDIS_COMPATIBILITY_ROW && item->current != 0 &&
+                           compatibility_reports_redis_8(settings) != (wanted != 0);
+    if (!decision.is_edit ||
+        (wanted == setting_in_force(step->storages, id, ~wanted) && !changes_version))
         return decision;
     if (!has_effect(step, item, id)) return (struct edit_decision){0};
     bool is_removed = decision.is_omission = item->current == 0 || config_item_is_uncovered(item);

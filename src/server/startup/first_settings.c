@@ -87,13 +87,12 @@ static bool starts_with_modules(const struct step *step) {
 static int64_t first_value(const struct step *step, enum config_id id) {
     const struct startup *startup = step->startup;
     const struct bootstrap_plan *plan = startup->status.plan;
-    if (id == CONFIG_REPORTED_VERSION_ROW)
-        return bootstrap_plan_redis_version(plan != NULL ? plan : startup->directory.own_plan,
-                                            is_new_cluster(step));
-    /* Like the modules, it must not change scripts that have run without it. */
-    if (id == CONFIG_LUA_RENAME_COMMANDS_ROW && !is_new_cluster(step) &&
-        !startup->files.is_given[id])
-        return 0;
+    if (id == CONFIG_REDIS_COMPATIBILITY_ROW || id == CONFIG_REPORTED_VERSION_ROW) {
+        struct storages_settings first;
+        bootstrap_plan_replies(plan != NULL ? plan : startup->directory.own_plan,
+                               is_new_cluster(step), &first);
+        return id == CONFIG_REPORTED_VERSION_ROW ? first.redis_version : first.redis_compatibility;
+    }
     if (id != CONFIG_ENABLED_MODULES_ROW) return startup->settings.values[id];
     int64_t known = modules_of_level(step_level(step));
     return starts_with_modules(step) ? known : startup->settings.values[id] & known;

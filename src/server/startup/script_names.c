@@ -4,7 +4,6 @@
  * Any node adds the commands that its lines rename and the list lacks, so a missing line on one
  * node gives nothing back to scripts. A command leaves the list with the last line of the last
  * node, by an edit on a single node, or by RAFT SET. */
-#include "src/server/config/config_lines.h"
 #include "src/server/startup/machine.h"
 #include "storages/core/structures/settings.h"
 #include "storages/shards/catalog_changes.h"
@@ -76,25 +75,9 @@ void script_names_done(const struct step *step, struct bytes reply) {
         names->accepted = names->proposed;
 }
 
-/* --- warnings --------------------------------------------------------------------------------- */
-
-static void warn_of_ignored_lines(const struct step *step) {
-    const struct renamed_commands *own = &step->startup->config->renamed_commands;
-    for (uint32_t i = 0; i < renamed_commands_count(own); i++) {
-        struct bytes name = bytes_of_text(renamed_commands_at(own, i)->name);
-        const struct command *command = command_find(step->startup->registry, name);
-        if (command == NULL || config_script_denial(name) != CONFIG_ROW_COUNT) continue;
-        bool uses_data = command->place == COMMAND_LOG || command->place == COMMAND_READ;
-        bool is_callable = (command->flags & COMMAND_NOSCRIPT) == 0 || command->blocks_on != 0;
-        if (uses_data && is_callable)
-            step_log(step, LOG_LEVEL_WARNING,
-                     "Scripts can call %s despite rename-command: upgrade all nodes, and set "
-                     "lua-rename-commands yes",
-                     command->name);
-    }
-}
-
-static void warn_of_missing_lines(const struct step *step) {
+void script_names_warn(const struct step *step) {
+    if (step->startup->names.has_warned) return;
+    step->startup->names.has_warned = true;
     struct buffer text = {0};
     print_difference(storages_renamed_commands(step->storages),
                      &step->startup->config->renamed_commands, renamed_command_print_removal,
@@ -105,13 +88,4 @@ static void warn_of_missing_lines(const struct step *step) {
                  "any more, run RAFT SET rename-command \"%.*s\"",
                  (int)text.size, text.data);
     buffer_clear(&text);
-}
-
-void script_names_warn(const struct step *step) {
-    if (step->startup->names.has_warned) return;
-    step->startup->names.has_warned = true;
-    if (storages_settings(step->storages)->lua_rename_commands == 0)
-        warn_of_ignored_lines(step);
-    else
-        warn_of_missing_lines(step);
 }

@@ -14,7 +14,7 @@ struct reported_version {
 };
 
 /* Client libraries choose commands by this version, so it is the newest Redis whose data commands
- * all exist. A higher one needs a new value of `redis-version`, and a feature level. */
+ * all exist. A higher one needs a feature level. */
 struct reported_version compatibility_version(bool reports_redis_8);
 const char *compatibility_version_text(const struct storages_settings *settings);
 

@@ -92,9 +92,16 @@ bool storages_build_slot_index(struct storages *storages, uint32_t budget) {
     return slot_index_backlog(storages->slot_index) > 0;
 }
 
+static void make_scripts_safe(struct storages *storages) {
+    if (storages->level < LEVEL_OF_SAFE_SCRIPTS) return;
+    storages->settings.lua_rename_commands = 1;
+    storages->settings.strict_scripts = STRICT_SCRIPTS_YES;
+}
+
 void storages_follow_settings(struct storages *storages) {
     const struct storages_settings *settings = &storages->settings;
     struct key_usage *access = &storages->access;
+    make_scripts_safe(storages);
     while (storages->databases_allocated < storages_database_count(storages))
         storages->databases[storages->databases_allocated++].table =
             storages_create_table(storages);
@@ -278,6 +285,7 @@ bool command_has_level(const struct command_call *call, enum storages_level leve
 void storages_raise_level(struct storages *storages, uint32_t level) {
     CHECK(level > storages->level);
     storages->level = level;
+    make_scripts_safe(storages);
     storages_mix_digest(storages, level);
 }
 

@@ -37,14 +37,16 @@ enum { LUA_WRITE_BUDGET_FACTOR = 12 };
 /* Which Redis to answer like, where versions give different replies to the same request. */
 enum redis_compatibility { COMPATIBILITY_REDIS_7_0, COMPATIBILITY_REDIS_8 };
 
-/* The values of redis-version. With AUTO, redis-compatibility selects the version. */
+/* The values of redis-version. With AUTO, redis-compatibility selects the version. From
+ * LEVEL_OF_ONE_VERSION on, setting redis-compatibility gives AUTO. Any other value therefore means
+ * that the cluster has the replies of its bootstrap or of an older release. */
 enum redis_version { REDIS_VERSION_AUTO, REDIS_VERSION_7_0, REDIS_VERSION_8_6 };
 
 /* The values of cluster-rebalance. */
 enum rebalance_policy { REBALANCE_MANUAL, REBALANCE_ON_JOIN };
 
-/* The values of standalone-strict-scripts. A group that forms a cluster of shards turns AUTO into
- * YES, so it remains only in clusters that an older version has formed, and means no. */
+/* The values of standalone-strict-scripts, which is always YES from LEVEL_OF_SAFE_SCRIPTS on. In
+ * older logs, a group that forms a cluster of shards turns AUTO into YES. */
 enum strict_scripts { STRICT_SCRIPTS_AUTO, STRICT_SCRIPTS_YES, STRICT_SCRIPTS_NO };
 
 /* The values of ts-duplicate-policy, which a time series also has for itself. */

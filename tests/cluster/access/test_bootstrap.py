@@ -90,8 +90,8 @@ def other_value(name, default):
     """A value that differs from the one in an empty log."""
     choices = {"maxmemory-policy": "allkeys-lru", "notify-keyspace-events": "AK", "rdb-version-check": "relaxed",
                "redis-compatibility": "8", "cluster-shard-wide-numsub": "no", "enabled-modules": "json",
-               "bf-error-rate": "0.02", "cluster-rebalance": "on-join", "redis-version": "7.0.15",
-               "standalone-strict-scripts": "no", "ts-duplicate-policy": "last", "ts-encoding": "uncompressed",
+               "bf-error-rate": "0.02", "cluster-rebalance": "on-join",
+               "ts-duplicate-policy": "last", "ts-encoding": "uncompressed",
                "ts-ignore-max-val-diff": "0.5"}
     if name in choices:
         return choices[name]

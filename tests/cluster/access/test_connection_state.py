@@ -9,7 +9,7 @@ from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import wait_until
 
-NO_KEY = "-NOPERM this user has no permissions to access one of the keys used as arguments"
+NO_KEY = "-NOPERM No permissions to access a key"
 
 
 @pytest.fixture(scope="module")
@@ -64,7 +64,7 @@ def test_user(node):
                 expect(replies[-2], NO_KEY, f"{before}, {read}, {behind}")
     script = "EVAL_RO return(redis.pcall([[get]],[[secret]])) 0"
     reply = pipeline(connect(node, "app"), "SET app:x 1", script, "RESET")[1]
-    check(reply.startswith("-ERR The user executing"), f"a script before RESET: {reply}")
+    check(reply.startswith("-ERR ACL failure in script"), f"a script before RESET: {reply}")
     expect(pipeline(connect(node, "app"), "SET app:x 1", "ACL WHOAMI", "RESET")[1], "app", "WHOAMI")
 
 

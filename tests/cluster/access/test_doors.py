@@ -39,7 +39,7 @@ def test_locked_out(cluster):
     check(not os.path.exists(admin_path(members[0])), "there is no such socket by default")
     expect(operator.ask("SET a 1"), "+OK", "at first all is open")
     expect(operator.ask(f"ACL SETUSER default resetpass >{SECRET} -@all"), "+OK", "a mistake")
-    expect(operator.ask("GET a"), "-NOPERM this user has no permissions to run the 'get' command",
+    expect(operator.ask("GET a"), "-NOPERM User default has no permissions to run the 'get' command",
            "and nobody may do anything")
     restart(members[1], "--admin-socket", "yes", "--rename-command", "ACL", "", "--maxclients", "1")
     await_fact(lambda: is_listening(admin_path(members[1])), "the socket is there")
@@ -104,7 +104,7 @@ def tell_guards(server):
 def test_as_redis():
     with RedisServer() as redis_server:
         wanted = tell_strangers(redis_server)
-    with nodes.Cluster(build.SERVER, 1) as members:
+    with nodes.Cluster(build.SERVER, 1, nodes.AS_REDIS_7) as members:
         for got, right in zip(tell_strangers(members[0]), wanted):
             expect(got, right, "who needs a password")
 
@@ -116,7 +116,7 @@ def test_guards_as_redis():
         with RedisServer(*map(" ".join, lines.items())) as redis_server:
             wanted = tell_guards(redis_server)
         options = [word for name, word in lines.items() for word in ("--" + name, word)]
-        with nodes.Cluster(build.SERVER, 1, options) as members:
+        with nodes.Cluster(build.SERVER, 1, [*options, *nodes.AS_REDIS_7]) as members:
             expect(tell_guards(members[0]), wanted, f"{value}, {mode}")
 
 

@@ -11,8 +11,8 @@ from harness.checks import check, expect
 from harness.connection import Connection
 
 DATABASE = "-NOPERM No permissions to access database"
-KEY = "-NOPERM this user has no permissions to access one of the keys used as arguments"
-CHANNEL = "-NOPERM this user has no permissions to access one of the channels used as arguments"
+KEY = "-NOPERM No permissions to access a key"
+CHANNEL = "-NOPERM No permissions to access a channel"
 READ_ALL = "-NOPERM creating a feed requires read permission for all keys"
 WRITE_FEED = "-NOPERM creating a feed requires write permission for its key"
 DROP_FEED = "-NOPERM dropping a feed requires write permission for its key"
@@ -136,12 +136,12 @@ def test_indexes(cluster):
             expect(user.ask(line), KEY, line)
         expect(user.ask("ACL LOG 1")[0][2:8], ["reason", "key", "context", "toplevel", "object", "own"], "ACL LOG")
         reply = user.do("EVAL_RO", "return redis.call('FT.TAGVALS', 'other', 't')", "0")
-        check("can't access" in reply, f"a script: {reply}")
+        check("No permissions to access" in reply, f"a script: {reply}")
         expect([user.ask("MULTI"), user.ask("FT.TAGVALS live t")], ["+OK", "+QUEUED"], "a queued query")
         expect(admin.ask("FT.ALIASUPDATE live other"), "+OK", "moving the alias")
         check("NOPERM" in str(user.ask("EXEC")), "a queued query whose alias has moved")
     expect([admin.ask(f"ACL DRYRUN app FT.SEARCH {name} *") for name in ("own", "live")],
-           ["+OK", "This user has no permissions to access the 'live' key"], "ACL DRYRUN")
+           ["+OK", "User app has no permissions to access the 'live' key"], "ACL DRYRUN")
     check(nodes.equal_states(cluster), "the nodes agree")
 
 
@@ -155,7 +155,8 @@ def test_implied_permissions(cluster):
     create = "FT.CREATE i TEMPORARY 1 SCHEMA f TAG"
     for line in (create, CREATE, "RAFT LEAVE", "RAFT REMOVE 2", "RAFT TRANSFER"):
         check(user.ask(line).startswith("-NOPERM"), line)
-    check("can't run" in user.do("EVAL", "return redis.call(unpack(ARGV))", 0, *create.split()), "in a script")
+    check("no permissions to run" in user.do("EVAL", "return redis.call(unpack(ARGV))", 0, *create.split()),
+          "in a script")
     expect(admin.ask("ACL SETUSER u +raft"), "+OK", "a rule that names RAFT")
     check(not user.ask("RAFT REMOVE 2").startswith("-NOPERM"), "it is honored")
     check("+raft" in admin.ask("ACL LIST")[-1], "and listed, so that it survives ACL SAVE")

@@ -10,7 +10,7 @@ import pytest
 
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.nodes import RedisServer
+from harness.nodes import AS_REDIS_7, RedisServer
 from harness.process import suspend
 from harness.waits import PATIENCE_SECONDS, await_fact, poll
 
@@ -93,7 +93,7 @@ def tell(server):
 
 @pytest.mark.smoke
 @pytest.mark.redis_7_0
-@pytest.mark.cluster(nodes=1)
+@pytest.mark.cluster(nodes=1, arguments=AS_REDIS_7)
 def test_story(cluster):
     (node,) = cluster
     with RedisServer() as redis_server:
@@ -103,7 +103,7 @@ def test_story(cluster):
 
 
 @pytest.mark.redis_7_0
-@pytest.mark.cluster(nodes=1)
+@pytest.mark.cluster(nodes=1, arguments=AS_REDIS_7)
 def test_disabled_default_user(cluster):
     """Clients decide by NOAUTH that they need a password, whatever the default user may do."""
     def replies(server):

@@ -76,7 +76,7 @@ ACL DELUSER u w
 @pytest.fixture
 def members():
     """The second node has the renamed commands."""
-    cluster = nodes.Cluster(build.SERVER, 3)
+    cluster = nodes.Cluster(build.SERVER, 3, nodes.AS_REDIS_7)
     path = os.path.join(cluster.root, "renamed.conf")
     with open(path, "w", encoding="utf-8") as file:
         file.write("\n".join([*LINES, ""]))
@@ -166,8 +166,6 @@ def test_scripts(members):
     expect(call(members[0], "fetch k"), "1", "the names are in the snapshot")
     stored = b"".join(path.read_bytes() for path in pathlib.Path(members[0].directory).rglob("*") if path.is_file())
     check(b"rather-long-name" not in stored, "a new name is not stored unless a script uses it")
-    expect(members[0].do("CONFIG", "SET", "lua-rename-commands", "no"), "+OK", "CONFIG SET")
-    expect([call(members[1], line) for line in ("get k", "fetch k")], ["1", UNKNOWN], "the original names again")
 
 
 def await_recorded_level(node):

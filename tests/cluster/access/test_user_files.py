@@ -20,7 +20,7 @@ pytestmark = pytest.mark.heavy
 
 SECRET = "a-secret-that-nobody-may-see"
 DIGEST = "#2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b"  # of "secret"
-OPEN = "user default on nopass ~* &* +@all"
+OPEN = "user default on nopass sanitize-payload ~* &* +@all"
 # Without these options, newer versions of redis-py repeat a failed command and send CLIENT SETINFO before it.
 PLAIN = {"retry": Retry(NoBackoff(), 0), **({"lib_name": None, "lib_version": None} if redis.VERSION >= (5,) else {})}
 
@@ -92,9 +92,9 @@ def try_founding(members):
     """All nodes have the users of one file; who brought others says so. Gives what is listed."""
     listed = ask(members[0], "ACL", "LIST")
     expect(len(listed), 3, "who is ready has the users")
-    brought = [f"user only{number} off resetchannels -@all" for number in range(3)]
+    brought = [f"user only{number} off sanitize-payload resetchannels -@all" for number in range(3)]
     number = brought.index(listed[2])
-    expect(listed[:2], [f"user all on {DIGEST} ~* resetchannels +@all", OPEN], "the others")
+    expect(listed[:2], [f"user all on sanitize-payload {DIGEST} ~* resetchannels +@all", OPEN], "the others")
     for other, node in enumerate(members):
         expect(ask(node, "ACL", "LIST"), listed, "each node has them")
         expect(ask(node, "ACL", "WHOAMI", user="all", password="secret"), "all", "it logs in")
@@ -131,8 +131,8 @@ def try_loading(node, other):
     expect(ask(other, "ACL", "LIST"), before, "nothing has changed")
     write(node.acl, "user all on nopass ~* +@all", "user third off")
     expect(ask(node, "ACL", "LOAD"), "OK", "LOAD")
-    after = ["user all on nopass ~* resetchannels +@all", OPEN,
-             "user third off resetchannels -@all"]
+    after = ["user all on nopass sanitize-payload ~* resetchannels +@all", OPEN,
+             "user third off sanitize-payload resetchannels -@all"]
     expect(ask(other, "ACL", "LIST"), after, "the users are those of the file")
     staying.send_command("ACL", "WHOAMI")
     expect(staying.read_response(), b"all", "who stays is connected")

@@ -7,7 +7,7 @@ from harness.checks import check, expect
 from harness.connection import Connection, request
 
 SECRET = "a-secret-that-nobody-may-see"
-NO_KEY = "-NOPERM this user has no permissions to access one of the keys used as arguments"
+NO_KEY = "-NOPERM No permissions to access a key"
 
 
 @pytest.fixture(scope="module")
@@ -69,7 +69,7 @@ def test_rights(members, places):
         expect(client.do("SET", "b", "wrong"), NO_KEY, "so it does not")
         expect(operator.do("GET", "b"), str(number), "and nothing was done")
     expect(client.do("ACL", "LIST"),
-           "-NOPERM this user has no permissions to run the 'acl|list' command", "ACL")
+           "-NOPERM User worker has no permissions to run the 'acl|list' command", "ACL")
     entry = Connection(other).do("ACL", "LOG")
     fields = dict(zip(entry[0][::2], entry[0][1::2]))
     expect((fields["reason"], fields["object"], fields["username"]),

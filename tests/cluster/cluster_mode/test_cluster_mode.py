@@ -227,7 +227,7 @@ def try_switching(node):
             ("ACL SETUSER app on nopass +@all -@admin", "+OK"),
             ("AUTH app x", "+OK"),
             ("CLUSTER KEYSLOT k", 7629),
-            ("CLUSTER FAILOVER", "-NOPERM this user has no permissions to run the 'cluster' command")):
+            ("CLUSTER FAILOVER", "-NOPERM User app has no permissions to run the 'cluster' command")):
         expect(client.ask(line), reply, line)
 
     with RedisServer(f"replicaof 127.0.0.1 {port(node)}") as replica:

@@ -85,7 +85,7 @@ def test_slot_keys(members, find_node):
     check("not allowed from script" in client.do("EVAL", CALL, 0, "CLUSTER", "MYID"), "MYID in a script")
     client.ask("ACL SETUSER limited on nopass ~* +@all -cluster|countkeysinslot")
     client.ask("AUTH limited any")
-    check("can't run this command" in client.do("EVAL", CALL, 0, *COUNT.split()), "permissions in a script")
+    check("no permissions to run" in client.do("EVAL", CALL, 0, *COUNT.split()), "permissions in a script")
 
 
 def described(server):

@@ -463,7 +463,7 @@ def compare(started, numbers):
 @contextlib.contextmanager
 def one_group(directives=()):
     """Yields the sides to compare with Redis."""
-    with nodes.Cluster(build.SERVER, 3, directives) as cluster:
+    with nodes.Cluster(build.SERVER, 3, [*nodes.AS_REDIS_7, *directives]) as cluster:
         leader = nodes.leader(cluster)
         nodes.await_ok(leader, "ACL SETUSER admin")
         yield [Side("leader", leader.address, OneGroup()),
@@ -472,7 +472,7 @@ def one_group(directives=()):
 
 @contextlib.contextmanager
 def three_shards(kind, directives=()):
-    arguments = ["--raft-unsealed-timeout", "60000", *directives]
+    arguments = ["--raft-unsealed-timeout", "60000", *nodes.AS_REDIS_7, *directives]
     with shards.Shards(build.SERVER, [2, 2, 1], arguments, spread=True, standalone=True) as groups:
         sides = [Side("leader of slot 0", groups[0].leader().standalone, kind),
                  Side("follower of another shard", nodes.follower(groups[1]).standalone, kind)]

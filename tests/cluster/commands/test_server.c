@@ -403,7 +403,7 @@ Test(server, asks_for_its_password, .fini = end) {
     expect_reply(context, "CLIENT LIST", "NOAUTH Authentication required.");
     expect_reply(context, "HELLO 3",
                  "NOAUTH HELLO must be called with the client already authenticated, otherwise the "
-                 "HELLO AUTH <user> <pass> option can be used to authenticate the client "
+                 "HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client "
                  "and select the RESP protocol version at the same time");
     expect_reply(context, "AUTH wrong",
                  "WRONGPASS invalid username-password pair or user is disabled.");
@@ -1126,7 +1126,7 @@ Test(server, describes_its_clients, .fini = end) {
     } cases[] = {
         {"CLIENT SETNAME me", " name=me "},
         {"CLIENT SETINFO lib-name redis-py", " lib-name=redis-py "},
-        {"CLIENT SETINFO lib-ver 1.2", " lib-ver=1.2\n"},
+        {"CLIENT SETINFO lib-ver 1.2", " lib-ver=1.2 "},
         {"SELECT 3", " db=3 "},
         {"CLIENT NO-EVICT on", " flags=e "},
         {"CLIENT NO-EVICT off", " flags=N "},
@@ -1390,7 +1390,7 @@ Test(server, counts_what_it_does, .fini = end) {
     cr_expect_eq(info("total_error_replies"), 1);
     info_text("errorstat_WRONGTYPE", text, sizeof(text));
     cr_expect_str_eq(text, "count=1");
-    expect_reply(context, "NOSUCH", "ERR unknown command 'NOSUCH', with args beginning with: ");
+    expect_reply(context, "NOSUCH", "ERR unknown command 'NOSUCH'");
     expect_reply(context, "INCR", "ERR wrong number of arguments for 'incr' command");
     info_text("errorstat_ERR", text, sizeof(text));
     cr_expect_str_eq(text, "count=2");

@@ -40,7 +40,7 @@ def output_of(server, *lines):
 @pytest.mark.smoke
 @pytest.mark.parametrize("count", [1, 3], ids=["one_node", "three_nodes"])
 def test_replies(count):
-    arguments = ["--redis-compatibility", "8"] if programs.redis_version() >= (8, 0) else []
+    arguments = [] if programs.redis_version() >= (8, 0) else nodes.AS_REDIS_7
     with nodes.Cluster(build.SERVER, count, arguments) as members, RedisServer() as redis:
         for node in members:
             for lines in TRANSACTIONS:

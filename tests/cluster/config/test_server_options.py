@@ -75,6 +75,7 @@ def test_command_log(node):
     check(client.ask("COMMANDLOG LEN slow") > 0, "the alias sets its threshold")
     expect([client.ask(line) for line in ("COMMANDLOG RESET slow", "SLOWLOG LEN", "COMMANDLOG LEN large-request")],
            ["+OK", 0, 1], "RESET empties one log")
+    client.ask("CONFIG SET redis-compatibility 7.0")
     expect(len(client.ask("CONFIG GET commandlog*")), 0, "patterns match only the names of Redis 7.0")
 
 

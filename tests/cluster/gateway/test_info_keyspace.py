@@ -33,7 +33,7 @@ def fill(node):
 def parse(text):
     """The Keyspace section, without avg_ttl."""
     lines = text.partition("# Keyspace\r\n")[2].partition("\r\n\r\n")[0].split()
-    return dict(re.sub(r",avg_ttl=\d+", "", line).split(":") for line in lines)
+    return dict(re.sub(r",avg_ttl=\d+,subexpiry=0", "", line).split(":") for line in lines)
 
 
 def half(node):
@@ -67,7 +67,8 @@ def test_agrees_with_dbsize():
                 await_keyspace(client, WHOLE, "all databases of all shards")
                 for words in ([], ["everything"], ["ALL"], ["default"], ["server", "KeySpace"]):
                     await_fact(lambda words=words: parse(client.do("INFO", *words)) == WHOLE, f"INFO {words}")
-                check(900_000 < int(info(client, "keyspace")["db0"].partition("avg_ttl=")[2]) <= 1_000_000, "avg_ttl")
+                average = re.search(r"avg_ttl=(\d+)", info(client, "keyspace")["db0"])[1]
+                check(900_000 < int(average) <= 1_000_000, "avg_ttl")
         own = [int(info(Connection(node), "keyspace")["db0"].split(",")[0][5:]) for node in (first, second)]
         expect(own, [first.do("DBSIZE"), second.do("DBSIZE")], "the cluster port counts one shard")
         await_fact(lambda: web.metrics(second).get('redis_db_keys{db="db0"}') == own[1], "so do the metrics")

@@ -832,7 +832,7 @@ Test(shown, tells_of_its_one_user, .fini = end) {
     begin();
     cr_expect(ask_is(client, "default", "ACL WHOAMI"));
     redisReply *reply = ask(client, "ACL LIST");
-    cr_expect_str_eq(reply->element[0]->str, "user default on nopass ~* &* +@all");
+    cr_expect_str_eq(reply->element[0]->str, "user default on nopass sanitize-payload ~* &* +@all");
     freeReplyObject(reply);
     reply = ask(client, "ACL CAT string");
     bool found = false;
@@ -850,7 +850,7 @@ Test(shown, tells_of_its_one_user, .fini = end) {
     cr_assert(ask_is(client, "OK", "CONFIG SET requirepass abc"));
     reply = ask(client, "ACL LIST"); /* the password's SHA-256 */
     cr_expect_str_eq(reply->element[0]->str,
-                     "user default on "
+                     "user default on sanitize-payload "
                      "#ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad ~* &* "
                      "+@all");
     freeReplyObject(reply);

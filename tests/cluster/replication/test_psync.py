@@ -83,7 +83,7 @@ def await_online(node, replica):
 @pytest.mark.smoke
 @pytest.mark.threaded
 def test_backups():
-    with nodes.Cluster(build.SERVER, 3, nodes.CALM) as cluster:
+    with nodes.Cluster(build.SERVER, 3, nodes.CALM + nodes.AS_REDIS_7) as cluster:
         writer, follower = Connection(nodes.leader(cluster)), nodes.follower(cluster)
         fill(writer)
         writer.ask("ACL SETUSER backup on >secret +sync +replconf")

@@ -68,7 +68,7 @@ def try_logged(client):
         expect(info.get(name), value, name)
     check(4e6 < int(info["used_memory"]) < 5e6, f"3 MB of keys: {info['used_memory']}")
     check(info["used_memory_human"].startswith(f"{int(info['used_memory']) >> 20}."), "human size")
-    expect(info["db0"], f"keys={client.ask('DBSIZE')},expires=0,avg_ttl=0", "db0")
+    expect(info["db0"], f"keys={client.ask('DBSIZE')},expires=0,avg_ttl=0,subexpiry=0", "db0")
     check(info["db3"].startswith("keys=1,expires=1,avg_ttl=9"), info["db3"])
     expect(client.do("EVAL", STORE, 0, "INFO", "CLUSTER", "none"), "# Cluster\r\ncluster_enabled:0\r\n",
            "one section")
@@ -116,4 +116,4 @@ def test_values_are_equal():
         client = Connection(nodes.leader(members))
         client.ask("ACL SETUSER app on nopass ~* +@all -info")
         client.ask("AUTH app x")
-        check("can't run this command" in client.do("EVAL", CALL, 0, "INFO"), "permissions apply")
+        check("no permissions to run" in client.do("EVAL", CALL, 0, "INFO"), "permissions apply")

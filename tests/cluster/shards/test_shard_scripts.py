@@ -82,19 +82,9 @@ def test_partial_scripts_are_reported(client, groups):
     check("was cut short by the keys of other shards" in groups[0][0].log(), "and logged")
 
 
-def test_setting(client, groups):
-    for group in groups:
-        expect(group.do("CONFIG", "GET", "standalone-strict-scripts")[1], "yes", "the first MEET has turned it on")
-    expect(client.ask("CONFIG SET standalone-strict-scripts no"), "+OK", "CONFIG SET")
-    try:
-        expect(client.do("EVAL", "return redis.call('DBSIZE')", 1, key(THERE)), 1, "it applies to all shards")
-        expect(client.ask("CONFIG SET standalone-strict-scripts auto"), "+OK", "as in a cluster sharded before 0.22")
-        for words in (["EVAL", PURGE, 0, "*"], ["EVAL", PURGE, 1, key(THERE), "*"]):
-            check(client.do(*words).startswith(ONE_SHARD.format("keys")), "an incomplete result is refused")
-        expect(client.do("EVAL", FETCH, 1, key(HERE), key(NEAR, "beats"), key(NEAR, "jobs")), None,
-               "a script with several slots of one shard still runs")
-    finally:
-        client.ask("CONFIG SET standalone-strict-scripts yes")
+def test_rules_cannot_be_turned_off(client):
+    check("always yes" in client.ask("CONFIG SET standalone-strict-scripts no"), "CONFIG SET is refused")
+    check(client.do("EVAL", PURGE, 1, key(THERE), "*").startswith(ONE_SHARD.format("keys")), "the rules apply")
 
 
 def test_count_of_publish_is_reported(client, groups):
@@ -103,9 +93,9 @@ def test_count_of_publish_is_reported(client, groups):
     await_log(groups[0][0], PUBLISH_WARNING)
 
 
-@pytest.mark.parametrize("remedy", ["CONFIG RESETSTAT", "CONFIG SET cluster-precheck-enforce no"])
-def test_second_shard_is_refused_while_scripts_would_break(remedy):
-    with shards.Shards(build.SERVER, [3, 1], meet=False, standalone=True) as (first, second):
+def test_second_shard_is_refused_while_scripts_would_break():
+    with shards.Shards(build.SERVER, [3, 1], ["--cluster-precheck-enforce", "no"], meet=False,
+                       standalone=True) as (first, second):
         follower = first.follower()
         with Connection(follower.standalone) as application:
             expect(application.do("EVAL", PURGE, 1, key(HERE), key(HERE, "*")), 1, "a harmless script")
@@ -116,9 +106,9 @@ def test_second_shard_is_refused_while_scripts_would_break(remedy):
             await_fact(lambda: f"refusing_nodes:{number}\r\n" in first.do("RAFT", "PRECHECK"), "the leader hears of it")
             reply = second.do("CLUSTER", "MEET", *first.leader().address)
             check("(eval:all-shards" in reply and f"On its node {number}," in reply and
-                  reply.endswith("cluster-precheck-enforce no"), f"the error: {reply}")
+                  reply.endswith("CONFIG RESETSTAT"), f"the error: {reply}")
             expect(application.do("EVAL", PURGE, 0, "cache:*"), 1, "the refusal has changed nothing")
-            expect(application.ask(remedy), "+OK", remedy)
+            expect(application.ask("CONFIG RESETSTAT"), "+OK", "the remedy")
             await_fact(lambda: second.do("CLUSTER", "MEET", *first.leader().address) == "+OK", "MEET")
             await_fact(lambda: application.do("EVAL", PURGE, 0, "cache:*") != 1, "the script is refused now")
 

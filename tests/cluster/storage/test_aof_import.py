@@ -124,7 +124,7 @@ def compare_import(aof, title):
         with RedisServer("appendonly yes", f"dir {directory}") as redis:
             with serve(node) as client:
                 # XINFO computes a group's lag by the rules of the reported version. The import is complete by now.
-                expect(client.ask("CONFIG SET redis-version 7.0.15"), "+OK", "CONFIG SET")
+                expect(client.ask("CONFIG SET redis-compatibility 7.0"), "+OK", "CONFIG SET")
             loading = Connection(redis)
             await_fact(lambda: loading.ask("PING") == "+PONG", "Redis has loaded its AOF")
             wanted, got = all_values(redis.address), all_values(node.address)

@@ -71,13 +71,13 @@ def test_replay_is_refused(cluster, command):
 
 def test_other_commands_are_replayed(cluster):
     node = cluster[0]
-    expect(node.do("ZINCRBY", "z", "0.1", "m"), "0.10000000000000001", "a double")
+    expect(node.do("ZINCRBY", "z", "0.1", "m"), "0.1", "a double")
     for line in ('SCRIPT LOAD "return 1"', 'EVAL_RO "return 2" 0', "SCRIPT FLUSH"):
         check(not node.ask(line).startswith(b"-"), line)
     move(node)
     expect(export(node), (0, ""), "an export")
     start(node)
-    expect(node.do("ZSCORE", "z", "m"), "0.10000000000000001", "the replayed score")
+    expect(node.do("ZSCORE", "z", "m"), "0.1", "the replayed score")
 
 
 def test_history_keeps_the_architecture_of_each_entry(cluster):

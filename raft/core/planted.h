@@ -61,6 +61,14 @@ enum raft_planted {
     RAFT_PLANTED_WITNESS_WANTS_FIT = 1 << 25,
     /* A follower forgets its promise when the link to the leader closes (SAFETY 5). */
     RAFT_PLANTED_CLOSE_ENDS_PROMISE = 1 << 26,
+    /* Any peer's request for a read index confirms the leader, even if the two are no quorum. */
+    RAFT_PLANTED_PAIR_CONFIRMS = 1 << 27,
+    /* A leader reads at once if it is the only voter of one half of a joint configuration. */
+    RAFT_PLANTED_ALONE_IN_JOINT = 1 << 28,
+    /* The answer to a packet that was sent before a read confirms that read (SAFETY 1). */
+    RAFT_PLANTED_READ_JOINS_ROUND = 1 << 29,
+    /* The node uses its lease in every read mode, although its clock may stand still. */
+    RAFT_PLANTED_TRUST_CLOCK = 1 << 30,
 };
 
 /* Bits of journal_config.planted. */

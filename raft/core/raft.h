@@ -383,6 +383,8 @@ void raft_set_window_bytes(struct raft *raft, size_t bytes_max);
 /* Leader whose own term's no-op is committed and whose lease covers `now_us` (a cluster of one:
  * always, once leader). Then a read may run at raft_commit_index() once that is applied. */
 bool raft_has_lease(const struct raft *raft, uint64_t now_us);
+/* The same without a clock: no other node can be elected, because this one is the only voter. */
+bool raft_leads_alone(const struct raft *raft);
 /* A leader's log disagrees with this one where it must not (SAFETY 10): this node takes no part in
  * consensus any more. */
 bool raft_diverged(const struct raft *raft);

@@ -375,7 +375,7 @@ void raft_leader_tick(struct raft *raft);
 void raft_beat_soon(struct raft *raft);
 /* Sends whatever each peer's window allows. */
 void raft_feed_peers(struct raft *raft);
-void raft_send_heartbeats(struct raft *raft);
+void raft_send_heartbeats(struct raft *raft, bool is_for_read);
 void raft_on_timing(struct raft *raft, const struct raft_event *event);
 void raft_advance_commit(struct raft *raft);
 void raft_on_append(struct raft *raft, const struct raft_message *message);

@@ -1,9 +1,10 @@
 /* raft_read.c: read indexes and the lease (thesis 6.4; SAFETY 2, 5).
  *
  * A read index is the leader's commit index at a moment, after the question came, at which it
- * certainly still led: by its lease, or because a majority answered a heartbeat round sent after
- * the question. A node that does not lead passes the question on and waits; every question gets
- * exactly one answer. */
+ * certainly still led: by its lease, or because a quorum was still in its term after the question
+ * came. Answers to a later heartbeat or APPEND show that, and so does a follower's question itself.
+ * A node that does not lead passes the question on and waits; every question gets exactly one
+ * answer. */
 #include "raft/core/raft_internal.h"
 
 #include "base/memory.h"
@@ -50,10 +51,25 @@ static bool knows_what_is_committed(const struct raft *raft) {
     return raft_own_term_is_committed(raft);
 }
 
+bool raft_leads_alone(const struct raft *raft) {
+    bool is_alone = raft_is_only_voter(raft);
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_ALONE_IN_JOINT))
+        is_alone |= raft->voters.next == 1u << raft->config.id;
+    return is_alone && raft_own_term_is_committed(raft) && !raft_is_witness(raft);
+}
+
+/* A request of this term was sent after its reads arrived, so it proves as much as that peer's
+ * answer to a heartbeat would. */
+static bool is_confirmed_by_request(const struct raft *raft, uint32_t from) {
+    return from != 0 && (raft_is_quorum(raft, 1u << raft->config.id | 1u << from) ||
+                         INJECTED(raft->config.planted, RAFT_PLANTED_PAIR_CONFIRMS));
+}
+
 static void read_as_leader(struct raft *raft, struct raft_pending_read read, bool confirm) {
     bool may_answer = knows_what_is_committed(raft);
     if (may_answer) read.index = raft->commit_index;
-    bool is_certain = !confirm && raft_has_lease(raft, raft->now_us);
+    bool is_certain = (!confirm && raft_has_lease(raft, raft->now_us)) || raft_leads_alone(raft) ||
+                      is_confirmed_by_request(raft, read.from);
     if (INJECTED(raft->config.planted, RAFT_PLANTED_READ_UNCONFIRMED)) is_certain = true;
     if (may_answer && is_certain) {
         answer(raft, &read, true);
@@ -62,9 +78,9 @@ static void read_as_leader(struct raft *raft, struct raft_pending_read read, boo
     /* It must not join a round already sent: that one may have been answered before a newer
      * leader's commit. */
     read.number = raft->heartbeat_number + 1;
+    if (INJECTED(raft->config.planted, RAFT_PLANTED_READ_JOINS_ROUND)) read.number--;
     remember(raft, &read);
-    raft_send_heartbeats(raft);
-    raft_resume_reads(raft); /* A cluster of one asks nobody. */
+    raft_send_heartbeats(raft, true);
 }
 
 static void read_as_follower(struct raft *raft, struct raft_pending_read read, bool confirm) {

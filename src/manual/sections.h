@@ -41,8 +41,8 @@
         "If yes, a node that starts with an empty data directory at a member's address replaces "  \
         "that member without a command. The node and a member that it asks must both have it.")    \
     DIRECTIVE(RAFT_READ_MODE,                                                                      \
-        "How reads are kept linearizable. lease: the leader answers immediately, which requires "  \
-        "clocks that run at the same rate. index: each read waits for a round of heartbeats. "     \
+        "How reads are kept linearizable. index: a majority confirms the leader. lease: the "      \
+        "leader answers immediately, which requires clocks that never stop or drift apart. "       \
         "local: there is no check, and reads may be stale.")                                       \
     DIRECTIVE(REPLICA_SERVE_STALE_DATA,                                                            \
         "If no, PING returns -MASTERDOWN while the node is not ready, which makes it a readiness " \

@@ -22,7 +22,7 @@ void replica_config_defaults(struct replica_config *config) {
                 .append_bytes_max = 1 << 20,
                 .inflight_max = 64,
             },
-        .read_mode = REPLICA_READ_LEASE,
+        .read_mode = REPLICA_READ_INDEX,
         .protocol = LEVEL_NEWEST,
         .inflight_batches_max = 64,
         .inflight_bytes_max = 64 << 20,

@@ -405,8 +405,9 @@ static void end_turn(struct server *server) {
     bool stop_goes_on = server_tend_stop(server);
     sentinel_tend(server);
     set_replica_timer(server);
-    if (stop_goes_on || psync_goes_on || graphs_go_on || gate_opened || flushed == FLUSHED_SLICE ||
-        has_appended || clients_have_peeked(server) || server->unsent_kills != NULL)
+    if (clients_begin_poll(server) || stop_goes_on || psync_goes_on || graphs_go_on ||
+        gate_opened || flushed == FLUSHED_SLICE || has_appended || clients_have_peeked(server) ||
+        server->unsent_kills != NULL)
         ev_idle_start(server->loop, &server->event_loop->no_wait);
     disk_pace_zeros(server->disk, !journal_awaits_segment(replica_journal(server->replica)));
     /* The log's last mark would wait, too. */

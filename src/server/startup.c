@@ -145,6 +145,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.is_witness = config_is_witness(config);
     wanted.witness_users = startup_driver_witness_users(server);
     wanted.read_mode = (enum replica_read_mode)CONFIG_NUMBER(config, RAFT_READ_MODE);
+    wanted.polls_clients = true;
     wanted.protocol = (uint32_t)CONFIG_NUMBER(config, RAFT_PEER_PROTOCOL);
     wanted.sync = server_sync_mode(config);
     wanted.sync_shared =

@@ -100,6 +100,7 @@ static void run_publish(struct command_call *call) {
     const struct publish_relay *relay = &call->storages->emitter->relay;
     const struct shard_state *shards = call->storages->shards;
     call->storages->meter.gate.has_published = true;
+    call->storages->emitter->has_script_publisher |= call->in_script;
     if (UNLIKELY(shards != NULL)) {
         if (call->storages->level >= LEVEL_OF_REMOVED_RELAY && !shard_state_may_publish(shards)) {
             reply_error(call->reply, REPLY_SHARD_REMOVED);
@@ -119,6 +120,7 @@ static void run_publish(struct command_call *call) {
 static void run_spublish(struct command_call *call) {
     const struct emitter_tap *tap = &call->storages->emitter->tap;
     call->storages->meter.gate.has_published = true;
+    call->storages->emitter->has_script_publisher |= call->in_script;
     if (UNLIKELY(tap->sharded != NULL)) tap->sharded(tap->context, call->args[1], call->args[2]);
     uint64_t count =
         emitter_publish_to(call->storages, TOPIC_SHARDED, call->args[1], call->args[2]);

@@ -38,6 +38,7 @@ import memory_only
 import modules
 import operations
 import peers
+import read_modes
 import replicated
 import restoring
 import scraping
@@ -255,6 +256,7 @@ PARTS = {
     "etcd": consensus.measure_etcd,
     "latency": latency.measure_latency,
     "io-threads": peers.measure_io_threads,
+    "read-modes": read_modes.measure_read_modes,
     "throughput": measure_throughput,
     "broad": broad.measure_broad,
     "modules": modules.measure_modules,
@@ -431,8 +433,8 @@ def parse_options(arguments):
     parser.add_argument("--etcd", metavar="SERVER", help="the path of etcd 3.4 or later")
     parser.add_argument("--run-seconds", type=positive(float), default=1.0,
                         help="workloads, workloads-iops, witness, peers, etcd, io-threads, standalone, everysec, "
-                             "memory-only: the length of one run; it also scales broad, cloud, after-load, "
-                             "write-cache and disk-space")
+                             "memory-only, read-modes: the length of one run; it also scales broad, cloud, "
+                             "after-load, write-cache and disk-space")
     parser.add_argument("--keys", type=positive(int), default=KEYS,
                         help="peers, etcd, latency, io-threads, shards, migration, backup, standalone, everysec, "
                              "memory-only, after-load, write-cache: the number of keys; bulk-load: a third of it")

@@ -139,8 +139,8 @@ def round_trip_ms(options):
     return statistics.median(times) * 1000
 
 
-def load_command(options, contender, kind, port, pipeline, seconds, rate=None):
-    words = [options.load, contender.protocol, kind, port, CLIENTS, pipeline, options.keys, VALUE_SIZE,
+def load_command(options, contender, kind, port, pipeline, seconds, rate=None, clients=CLIENTS):
+    words = [options.load, contender.protocol, kind, port, clients, pipeline, options.keys, VALUE_SIZE,
              max(1, round(seconds * 1000)), *([rate] if rate else [])]
     return [str(word) for word in words]
 

@@ -212,6 +212,7 @@ static void check_leases(struct world *world, const struct node *node) {
         if (raft_role(peer) != RAFT_LEADER || raft_term(peer) == raft_term(raft)) continue;
         bool older = raft_term(peer) < raft_term(raft);
         const struct node *holder = older ? other : node, *leader = older ? node : other;
+        if (holder->frozen_until_us != 0) continue; /* The histories show if it uses that lease. */
         if (!raft_has_lease(replica_raft(holder->replica), node_clock_us(world, holder))) continue;
         world_violation(world, "n%u leads term %llu while n%u still has the lease of term %llu",
                         leader->id, (unsigned long long)raft_term(replica_raft(leader->replica)),

@@ -29,6 +29,9 @@ void faults_choose(struct world *world) {
     choose_apart(world, FAULT_sieges, world->options->has_sieges ? 100 : 20);
     choose_apart(world, FAULT_hung_disks, 20);
     choose_apart(world, FAULT_role_changes, world->witnesses.is_used ? 50 : 0);
+    /* A lease does not survive them. */
+    choose_apart(world, FAULT_frozen_clocks,
+                 world->replica_config.read_mode == REPLICA_READ_INDEX ? 40 : 0);
     world->result->figures.calm_seeds += world->is_calm;
     /* The one node that has all the trouble misses much: it must be able to catch up in time. */
     struct raft_config *raft = &world->replica_config.raft;
@@ -324,10 +327,11 @@ static void doom(struct world *world, enum doom what) {
     if (node->replica == NULL || node->doom != DOOM_NONE) return;
     node->doom = what;
     node->doom_place = (enum doom_place)world_below(world, DOOM_PLACES);
-    if (what == DOOM_PAUSE && world_chance(world, 500)) node->doom_place = DOOM_AT_EVENT;
+    bool pauses = what == DOOM_PAUSE || what == DOOM_FREEZE;
+    if (pauses && world_chance(world, 500)) node->doom_place = DOOM_AT_EVENT;
     node->doom_in = (uint32_t)world_below(world, node->doom_place == DOOM_ANYWHERE ? 40 : 4);
     node->pause_us = world_paced_us(world, 2, 12);
-    if (what == DOOM_PAUSE && world_chance(world, 700)) {
+    if (pauses && world_chance(world, 700)) {
         node->pause_us = world_paced_us(world, 1000, 3);
     }
 }
@@ -474,6 +478,9 @@ static void strike(struct world *world, enum fault fault) {
         break;
     case FAULT_pauses:
         doom(world, DOOM_PAUSE);
+        break;
+    case FAULT_frozen_clocks:
+        doom(world, DOOM_FREEZE);
         break;
     case FAULT_busy_spells:
         make_busy(world);
@@ -756,6 +763,7 @@ void faults_heal(struct world *world, bool leaves_one) {
         node->damage_is_due = node->changes_role = false;
         if (node->ready_us > world->now_us + 1000) node->ready_us = world->now_us + 1000;
         if (node->busy_until_us > node->ready_us) node->busy_until_us = node->ready_us;
+        node_thaw(node, world->now_us);
         node->wall_offset_ms = 0;
         world_at(world, world->now_us + world_between(world, 0, 20 * 1000),
                  (struct event){.kind = EVENT_START, .to = id});

@@ -18,7 +18,14 @@ static const uint64_t DRIVERS_REQUEST = 3ull << 62;
 
 /* --- clocks --------------------------------------------------------------------------------- */
 
+static uint64_t lost_us(const struct node *node, uint64_t world_us) {
+    uint64_t until_us = world_us < node->frozen_until_us ? world_us : node->frozen_until_us;
+    return node->frozen_us +
+           (until_us > node->frozen_from_us ? until_us - node->frozen_from_us : 0);
+}
+
 static uint64_t clock_of(const struct node *node, uint64_t world_us) {
+    world_us -= lost_us(node, world_us);
     return node->clock_offset_us + world_us * node->clock_rate / CLOCK_RATE_ONE;
 }
 
@@ -27,7 +34,21 @@ static uint64_t world_time_of(const struct node *node, uint64_t us) {
     if (us == UINT64_MAX) return UINT64_MAX;
     if (us <= node->clock_offset_us) return 0;
     return ((us - node->clock_offset_us) * CLOCK_RATE_ONE + node->clock_rate - 1) /
-           node->clock_rate;
+               node->clock_rate +
+           lost_us(node, UINT64_MAX);
+}
+
+static void freeze(struct world *world, struct node *node) {
+    node->frozen_us = lost_us(node, world->now_us);
+    node->frozen_from_us = world->now_us;
+    node->frozen_until_us = world->now_us + node->pause_us;
+    node->wall_offset_ms -= (int64_t)(node->pause_us / 1000);
+    witness_checks_clock_jumps(world, node);
+    world_trace(world, node->id, "n%u: its clocks stop", node->id);
+}
+
+void node_thaw(struct node *node, uint64_t world_us) {
+    if (node->frozen_until_us > world_us) node->frozen_until_us = world_us;
 }
 
 uint64_t world_wall_ms(const struct world *world) {
@@ -85,6 +106,7 @@ void node_start(struct world *world, struct node *node) {
     node->boots++;
     node->phase = PHASE_IDLE;
     node->ready_us = world->now_us;
+    node_thaw(node, node->ready_us);
     node->doom = DOOM_NONE;
     node->stopping = false;
     node->busy_until_us = 0;
@@ -765,7 +787,9 @@ static void meet_doom(struct world *world, struct node *node) {
     switch (doom) {
     case DOOM_NONE:
         break;
+    case DOOM_FREEZE:
     case DOOM_PAUSE:
+        if (doom == DOOM_FREEZE) freeze(world, node);
         world_trace(world, node->pause_us, "n%u stands still for %llu us", node->id,
                     (unsigned long long)node->pause_us);
         node->ready_us = node->held_until_us = world->now_us + node->pause_us;

@@ -26,6 +26,7 @@ const struct planted_bug planted_bugs[] = {
     {"break-promise", "rule 5", IN_RAFT(BREAK_PROMISE), .seeds_max = 200, .needs_sieges = true},
     {"close-ends-promise", "rule 5", IN_RAFT(CLOSE_ENDS_PROMISE), .seeds_max = 200},
     {"read-unconfirmed", "Raft 6.4", IN_RAFT(READ_UNCONFIRMED), .seeds_max = 200},
+    {"trust-clock", "rule 6", IN_RAFT(TRUST_CLOCK), .seeds_max = 800},
     {"new-quorum-only", "thesis 4.3", IN_RAFT(NEW_QUORUM_ONLY), .seeds_max = 90},
     {"count-learners", "thesis 4.2", IN_RAFT(COUNT_LEARNERS), .seeds_max = 90},
     {"keep-cut-config", "thesis 4.1", IN_RAFT(KEEP_CUT_CONFIG), .seeds_max = 300},

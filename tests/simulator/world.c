@@ -187,7 +187,7 @@ static void choose_config(struct world *world) {
     }
     config->raft.busy_max_us = config->raft.election_us * 25 / 2;
     config->raft.disk_stall_us = config->raft.election_us * 10;
-    config->read_mode = world_chance(world, 800) ? REPLICA_READ_LEASE : REPLICA_READ_INDEX;
+    config->read_mode = world_chance(world, 400) ? REPLICA_READ_LEASE : REPLICA_READ_INDEX;
     config->unsealed_wait_us = world_between(world, 500 * 1000, 5000 * 1000);
     config->silence_us = world_between(world, 300 * 1000, 10 * 1000 * 1000);
     if (world_chance(world, 300)) config->sealed_wait_us = world_between(world, 3, 20) * 1000000;

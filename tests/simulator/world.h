@@ -70,7 +70,8 @@ enum { GROUPS_MAX = 3 };
     X(members)                                                                                     \
     X(sieges)                                                                                      \
     X(hung_disks)                                                                                  \
-    X(role_changes)
+    X(role_changes)                                                                                \
+    X(frozen_clocks)
 #define FAULT_ENUMERATOR(name) FAULT_##name,
 enum fault { FAULTS(FAULT_ENUMERATOR) FAULT_COUNT };
 #undef FAULT_ENUMERATOR
@@ -387,6 +388,7 @@ enum phase {
 enum doom {
     DOOM_NONE,
     DOOM_PAUSE,
+    DOOM_FREEZE, /* a pause that none of its clocks shows, as in a virtual machine */
     DOOM_BUSY,
     DOOM_KILL,
     DOOM_POWER_LOSS,
@@ -467,6 +469,8 @@ struct node {
 
     uint64_t clock_offset_us, clock_rate; /* rate: of CLOCK_RATE_ONE */
     int64_t wall_offset_ms;
+    /* Its clock stands still in this period, and has lost `frozen_us` in earlier ones. */
+    uint64_t frozen_from_us, frozen_until_us, frozen_us;
     bool link_up[NODES_MAX + 1]; /* as this process sees it */
     uint64_t boots, boot_seed;
 
@@ -669,6 +673,8 @@ bool world_defers(const struct world *world); /* Nodes run out of memory in this
 void node_start(struct world *world, struct node *node);
 void node_kill(struct world *world, struct node *node, bool power_loss);
 void world_black_out(struct world *world); /* The power is gone everywhere at once. */
+/* Its clock runs again from this time on, at the latest. */
+void node_thaw(struct node *node, uint64_t world_us);
 uint64_t node_clock_us(const struct world *world, const struct node *node); /* its monotonic one */
 uint64_t world_wall_ms(const struct world *world); /* what a correct wall clock shows */
 /* The present, by both its clocks. */

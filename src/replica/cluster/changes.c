@@ -503,14 +503,14 @@ static struct change_verdict judge_move(struct replica *replica, const struct qu
 }
 
 /* Only who certainly leads knows the newest configuration: another one's refusal would be no truth.
- * By its lease; or, as a leader that tried to hand over has none for the rest of its term, by a
- * read index asked for after the question came, or a later one of the same node's, which draws its
- * tickets in turn: the question comes again until that is there. */
+ * That usually takes a read index asked for after the question came, or a later one of the same
+ * node's, which draws its tickets in turn: the question comes again until that is there. */
 static bool is_certain(struct replica *replica, const struct question *question) {
-    if (raft_has_lease(replica->raft, replica->now.now_us)) return true;
+    if (replica_surely_leads(replica)) return true;
     struct doubt *doubt = &replica->membership->doubts[question->from];
     bool is_covered = doubt->context != 0 && doubt->ticket - question->ticket < TICKETS_OF_A_BOOT;
-    if (is_covered && replica_barrier_is_passed(replica, doubt->context)) return true;
+    /* The index need not be applied: a halted leader must be able to change the members. */
+    if (is_covered && replica->reads.granted_context >= doubt->context) return true;
     uint64_t context = replica_ask_for_index(replica); /* the one before may be lost */
     if (!is_covered) *doubt = (struct doubt){.ticket = question->ticket, .context = context};
     return false;

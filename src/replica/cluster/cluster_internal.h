@@ -14,7 +14,7 @@ struct open_change {
     uint64_t pinned_basis;       /* see replica_pin_change(); 0: none */
 };
 
-/* Leader without a lease: a node's newest question about a change. */
+/* Leader that needs a read index: a node's newest question about a change. */
 struct doubt {
     uint64_t ticket;
     uint64_t context; /* of the read index that was asked for when it came; 0: there is none */

@@ -158,6 +158,11 @@ static inline uint32_t request_level(const struct request *request) {
 }
 
 /* --- read_index.c ----------------------------------------------------------------------------- */
+/* Whether no other node can lead now: this one is the only voter, or may use a lease and has one.
+ * Every use of the lease that decides a reply goes through this function. */
+bool replica_surely_leads(const struct replica *replica);
+/* The same, and it has applied everything that is committed (SAFETY 2). */
+bool replica_is_current_leader(const struct replica *replica);
 /* Asks for a read index beside those that this turn's reads may want; returns its context: passed
  * as a barrier is (replica_barrier_is_passed). */
 uint64_t replica_ask_for_index(struct replica *replica);

@@ -114,6 +114,10 @@ bool replica_wants_to_seal(const struct replica *replica) {
     if (replica->now.now_us < open_batch_free_us(replica)) return false;
     const struct batch *open = replica->proposer.open;
     if (open->body_size >= SEAL_LARGE_BYTES) return true;
+    bool is_young = replica->now.now_us - open->opened_us < SEAL_GATHER_US;
+    /* A PUBLISH is about to follow, often from the same pipeline (session/write_order.c). */
+    if (is_young && replica->write_order.wanted_poll > replica->write_order.finished_poll)
+        return false;
     switch (gather_judge(&replica->gather, batch_commands(open), replica->now.now_us)) {
     case GATHER_COMPLETE:
         return true;
@@ -125,7 +129,7 @@ bool replica_wants_to_seal(const struct replica *replica) {
     /* Without a sync or a round trip, a batch costs little more than that turn would. */
     bool awaits_sync = journal_is_synced(replica->journal) && !replica->config.is_memory_only;
     if (raft_members(replica->raft)->count == 1 && !awaits_sync) return true;
-    return !replica->turn_had_input || replica->now.now_us - open->opened_us >= SEAL_GATHER_US;
+    return !replica->turn_had_input || !is_young;
 }
 
 uint64_t replica_seal_deadline_us(const struct replica *replica) {

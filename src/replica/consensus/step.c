@@ -86,6 +86,8 @@ static void note_change(struct replica *replica, const struct raft_change *chang
 static void note_granted(struct replica *replica, const struct raft_read *read) {
     /* The same node would refuse again, so the next request waits for its timer or a new leader. */
     if (!read->granted) return;
+    if (read->context > replica->reads.granted_context)
+        replica->reads.granted_context = read->context;
     if (replica->reads.granted_count == replica->reads.granted_capacity) {
         replica->reads.granted_capacity =
             replica->reads.granted_capacity == 0 ? 16 : replica->reads.granted_capacity * 2;

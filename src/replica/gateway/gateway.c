@@ -10,6 +10,7 @@ const struct gateway_callbacks gateway_callbacks = {
     .takes = gateway_takes,
     .take = client_take,
     .may_follow_read = client_may_follow_read,
+    .has_earlier_write = ordering_has_earlier_write,
     .end_parsing = ordering_end_parsing,
     .answer = client_answer,
     .depart = client_depart,

@@ -310,6 +310,7 @@ uint64_t listeners_deadline_us(const struct replica *replica);
 /* gateway_callbacks */
 struct verdict ordering_admit(struct replica *replica, struct session *session,
                               const struct request *request);
+bool ordering_has_earlier_write(const struct replica *replica, uint64_t since_us);
 void ordering_end_parsing(struct replica *replica, struct session *session);
 void listeners_adopt(struct replica *replica);
 bool sharded_intercept(struct replica *replica, struct session *session,

@@ -223,3 +223,36 @@ struct verdict ordering_admit(struct replica *replica, struct session *session,
         note_subscription(replica, session, request, verdict.kind == VERDICT_RUN);
     return verdict;
 }
+
+/* --- messages behind writes (session/write_order.c) ------------------------------------------- */
+
+static bool is_write(const struct unit *unit) {
+    return unit->is_logged && !unit->is_listening && !unit->is_subscribing && !unit->is_departure;
+}
+
+/* For the units of a route's queue, or of a flight. */
+static bool begins_with_earlier_write(const struct unit *unit, uint64_t since_us) {
+    while (unit != NULL && !is_write(unit))
+        unit = unit->next_at_route;
+    return unit != NULL && unit->parsed_us <= since_us;
+}
+
+/* A shard that is down must not delay the messages of all clients. */
+bool ordering_has_earlier_write(const struct replica *replica, uint64_t since_us) {
+    const struct gateway *gateway = replica->gateway;
+    if (gateway == NULL || replica->now.now_us - since_us >= ordering_limit_us(replica))
+        return false;
+    for (uint32_t i = 0; i < gateway->route_count; i++) {
+        const struct route *route = gateway->routes[i];
+        if (route == NULL || route->is_stalled || route_is_unreachable(replica, route)) continue;
+        for (const struct flight *flight = route->batches; flight != NULL; flight = flight->next)
+            if (begins_with_earlier_write(flight->units, since_us)) return true;
+        if (begins_with_earlier_write(route->writes.first, since_us)) return true;
+    }
+    for (const struct gateway_client *client = gateway->ready; client != NULL;
+         client = client->next_listed)
+        if (client->first != NULL && client->first->state == UNIT_WAITING &&
+            is_write(client->first) && client->first->parsed_us <= since_us)
+            return true;
+    return false;
+}

@@ -42,7 +42,7 @@ enum remote_status_flag {
     STATUS_LOST = 1 << 0,    /* the origin is closed, or results up to `through` are gone */
     STATUS_FULL = 1 << 1,    /* no member has disk space for writes */
     STATUS_RESEND = 1 << 2,  /* a batch was dropped, and would be accepted now */
-    STATUS_CURRENT = 1 << 3, /* `through` is the last entry that was committed when this was sent */
+    STATUS_CURRENT = 1 << 3, /* `through` covers all that was committed before `echo_us` */
     STATUS_STALLED = 1 << 4, /* no batch can be committed, because disks hang */
     /* A large message has just found no memory. A batch that is sent again in reply may have a
      * RECORD_RETURNED without an argument in place of a unit. Older gateways ignore this. */

@@ -1,4 +1,4 @@
-/* reads.c: the leader runs a gateway's reads outside the log, by its lease or at a read index. They
+/* reads.c: the leader runs a gateway's reads outside the log, at once or at a read index. They
  * have no effect, so a repeated request simply runs again. */
 #include "src/replica/consensus/large_entries.h"
 #include "src/replica/remote/all_keys.h"

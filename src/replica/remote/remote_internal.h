@@ -27,6 +27,7 @@ struct remote_origin {
     struct remote_peer peer;
     bool is_heard; /* in this term; until then `peer` is not known */
     uint64_t heard_us, echo_us, acknowledged_us;
+    uint64_t barrier, barrier_echo_us; /* for STATUS_CURRENT; barrier 0: none is open */
     uint64_t held_us; /* since when its next block has lacked the memory to be sent; or 0 */
     uint32_t rewinds;
     uint8_t room_class; /* of its last request */
@@ -50,6 +51,7 @@ struct remote {
     uint64_t due_us;
     uint64_t heard_index; /* of the last HEARD entry that this leader has proposed */
     struct waiting_request *openings, *reads;
+    struct waiting_request *doubts; /* their origin is lost, if this node still leads */
     size_t waiting_bytes;
     size_t owed_bytes;                               /* of all origins */
     uint64_t large_sent_us;                          /* of the last large message; or 0 */

@@ -1,7 +1,7 @@
 /* requests.c: the leader's contact with gateways. It opens their origins, sends their results, and
  * notices when they fall silent. */
 #include "src/replica/consensus/fullest_member.h"
-#include "src/replica/remote/remote_internal.h"
+#include "src/replica/remote/listening.h"
 #include "storages/core/keyspace/waiters.h"
 
 enum {
@@ -18,17 +18,11 @@ static struct remote_origin *led_origin(struct replica *replica, const struct or
     origin->term = replica->leading_term;
     origin->logged = open->last; /* All entries of earlier terms are applied. */
     origin->heard_us = origin->acknowledged_us = replica->now.now_us;
-    origin->echo_us = origin->held_us = 0;
+    origin->echo_us = origin->held_us = origin->barrier = origin->barrier_echo_us = 0;
     origin->is_heard = origin->owes_status = origin->is_closing = false;
     origin->was_throttled = origin->has_turn = false;
     results_rewind(origin);
     return origin;
-}
-
-/* Unlike replica_may_read_at_once(), this does not depend on raft-read-mode. */
-static bool is_current(struct replica *replica) {
-    return raft_has_lease(replica->raft, replica->now.now_us) &&
-           replica->applied_index == raft_commit_index(replica->raft);
 }
 
 /* --- statuses --------------------------------------------------------------------------------- */
@@ -51,8 +45,8 @@ static void send_status(struct replica *replica, const struct remote_peer *to,
     if (replica_obstacle(replica) == OBSTACLE_STALLED) status->flags |= STATUS_STALLED;
     if (replica->now.now_us < replica->free_memory.lacks_room_until_us)
         status->flags |= STATUS_NO_ROOM;
-    if (status->through == replica->applied_index && is_current(replica))
-        status->flags |= STATUS_CURRENT;
+    if (replica_is_current_leader(replica)) status->flags |= STATUS_CURRENT;
+    if (status->through != replica->applied_index) status->flags &= (uint8_t)~STATUS_CURRENT;
     struct remote_message message = remote_begin_message(replica, to);
     remote_status_put(status, message.out);
     message.tail = status->blocks;
@@ -75,6 +69,7 @@ static bool send_results(struct replica *replica, const struct origin *open,
                                    .logged = origin->logged,
                                    .echo_us = origin->echo_us,
                                    .rewinds = origin->rewinds};
+    if ((flags & STATUS_CURRENT) != 0) status.echo_us = origin->barrier_echo_us;
     origin->owes_status = false;
     if (origin->received < origin->lost_through) {
         status.flags |= STATUS_LOST;
@@ -117,13 +112,34 @@ static void open_origin(struct replica *replica, const struct remote_peer *from,
         remote_propose_open(replica, request->nonce);
 }
 
-/* Whether the gateway has seen more than this log has, which is known only to a current leader. A
- * single node that does not sync every write loses the end of its log at a power failure. */
-static bool is_ahead_of_log(struct replica *replica, const struct origin *open,
+/* Whether the gateway has seen more than this log has. Either this node no longer leads, or the end
+ * of the log is lost, as after a power failure of a single node that does not sync every write. */
+static bool is_ahead_of_log(const struct replica *replica, const struct origin *open,
                             const struct remote_request *request) {
-    bool is_ahead = open == NULL || request->received > replica->applied_index ||
-                    request->awaited > open->last + 1;
-    return is_ahead && is_current(replica);
+    return open == NULL || request->received > replica->applied_index ||
+           request->awaited > open->last + 1;
+}
+
+static void doubt_origin(struct replica *replica, const struct remote_peer *from,
+                         const struct remote_request *request) {
+    struct remote_request hello = *request;
+    hello.records = (struct bytes){0};
+    struct waiting_request *waiting =
+        waiting_add(replica, &remote_of(replica)->doubts, from, &hello);
+    if (waiting != NULL) waiting->barrier = replica_barrier_begin(replica);
+}
+
+static void tend_doubts(struct replica *replica) {
+    for (struct waiting_request **at = &replica->remote->doubts; *at != NULL;) {
+        struct waiting_request *waiting = *at;
+        bool is_lost = replica_barrier_is_passed(replica, waiting->barrier);
+        if (is_lost && shards_are_led(replica))
+            answer_without_origin(replica, &waiting->from, &waiting->request, STATUS_LOST);
+        if (is_lost || !shards_are_led(replica))
+            waiting_remove(replica, at);
+        else
+            at = &waiting->next;
+    }
 }
 
 /* Returns the request's origin, or NULL after it has answered as far as it can. */
@@ -138,11 +154,12 @@ static struct remote_origin *find_origin(struct replica *replica, const struct r
     if (request->origin == 0) return led_origin(replica, open);
     if (open != NULL && open->id != request->origin) open = NULL;
     bool was_closed = open == NULL && (request->origin & ~ORIGIN_REMOTE) <= replica->applied_index;
-    if (was_closed || is_ahead_of_log(replica, open, request)) {
+    if (!is_ahead_of_log(replica, open, request)) return led_origin(replica, open);
+    if (was_closed || replica_is_current_leader(replica))
         answer_without_origin(replica, from, request, STATUS_LOST);
-        return NULL;
-    }
-    return open == NULL ? NULL : led_origin(replica, open);
+    else
+        doubt_origin(replica, from, request);
+    return NULL;
 }
 
 static void redirect(struct replica *replica, const struct remote_peer *to, uint64_t nonce) {
@@ -211,10 +228,28 @@ static void wake_at(struct remote *remote, uint64_t at_us) {
     if (at_us < remote->due_us) remote->due_us = at_us;
 }
 
+/* A gateway's caches stay valid only while it gets STATUS_CURRENT. Returns true once a read index
+ * is applied that was requested after the request with `barrier_echo_us` had arrived. */
+static bool confirms_changes(struct replica *replica, const struct origin *open,
+                             struct remote_origin *origin) {
+    if (origin->barrier != 0 && replica_barrier_is_passed(replica, origin->barrier)) {
+        origin->barrier = 0;
+        return true;
+    }
+    bool is_due = origin->echo_us >= origin->barrier_echo_us + replica->config.shards.retry_us / 2;
+    if (origin->barrier == 0 && is_due && (open->taps & TAP_CHANGES) != 0 &&
+        !replica_is_current_leader(replica)) {
+        origin->barrier = replica_barrier_begin(replica);
+        origin->barrier_echo_us = origin->echo_us;
+    }
+    if (origin->barrier != 0) wake_at(replica->remote, replica->now.now_us + WAITING_POLL_US);
+    return false;
+}
+
 static void tend_origin(struct replica *replica, const struct origin *open,
                         struct remote_origin *origin) {
     uint64_t now_us = replica->now.now_us;
-    uint8_t flags = 0;
+    uint8_t flags = confirms_changes(replica, open, origin) ? STATUS_CURRENT : 0;
     if (origin->was_throttled) {
         origin->has_turn =
             disk_space_seal_us(replica) <= now_us && !journal_is_full(replica->journal);
@@ -224,7 +259,7 @@ static void tend_origin(struct replica *replica, const struct origin *open,
     }
     bool is_sendable = results_have_unsent(origin) && origin->received >= origin->lost_through;
     bool is_due = origin->is_heard && (flags != 0 || origin->owes_status || is_sendable);
-    for (; is_due; flags = 0)
+    for (; is_due; flags &= STATUS_CURRENT)
         is_due = send_results(replica, open, origin, flags);
     if (origin->unlogged_bytes >= UNLOGGED_BYTES ||
         (origin->unlogged_bytes > 0 && now_us - origin->acknowledged_us >= UNLOGGED_US))
@@ -258,6 +293,7 @@ void remote_tend(struct replica *replica) {
     struct remote *remote = replica->remote;
     if (remote->reads != NULL) remote_tend_reads(replica);
     if (remote->openings != NULL) tend_openings(replica);
+    if (remote->doubts != NULL) tend_doubts(replica);
     if (!remote->has_news && replica->now.now_us < remote->due_us) return;
     remote->has_news = false;
     remote->due_us = UINT64_MAX;

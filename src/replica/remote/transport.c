@@ -18,6 +18,8 @@ void remote_destroy(struct replica *replica) {
         waiting_remove(replica, &remote->openings);
     while (remote->reads != NULL)
         waiting_remove(replica, &remote->reads);
+    while (remote->doubts != NULL)
+        waiting_remove(replica, &remote->doubts);
     while (remote->loopback != NULL)
         replica_packet_destroy(remote_next_loopback(replica));
     buffer_clear(&remote->reply);

@@ -112,6 +112,7 @@ struct verdict session_admit(struct replica *replica, struct session *session,
     if (passes(verdict)) verdict = check_earlier_reads(session, request);
     if (passes(verdict)) verdict = check_queries(replica, session, request);
     if (passes(verdict)) verdict = check_multi_logins(replica, session, request);
+    if (passes(verdict)) verdict = check_write_order(replica, session, request);
     if (passes(verdict)) verdict = check_timing(replica, session, request);
     if (passes(verdict) || verdict.kind == VERDICT_WAIT || command->module == 0) return verdict;
     return prefer_unknown_command(replica, session, command, verdict);
@@ -145,6 +146,8 @@ bool session_wait_is_over(const struct replica *replica, const struct session *s
     case REASON_READ_INDEX:
         return replica_barrier_is_passed(replica, session->freshness_barrier) ||
                replica->now.now_us - session->freshness_us >= READ_RETRY_US;
+    case REASON_EARLIER_WRITES:
+        return write_order_wait_is_over(replica, session);
     default:
         /* The other waits are short, so their checks simply run in each event-loop iteration. */
         return true;

@@ -105,6 +105,9 @@ bool session_may_read(const struct replica *replica, const struct session *sessi
 
 /* --- commands that a full node still takes ---------------------------------------------------- */
 
+/* Of a command that a client of a full node may keep there. */
+enum { SMALL_COMMAND_BYTES = 64 << 10 };
+
 /* A read runs at once only if no key is due that a tick would have to expire first (SAFETY 3). */
 static bool read_runs_at_once(struct replica *replica) {
     int64_t next_ms = storages_next_deadline_ms(replica->storages);
@@ -113,8 +116,8 @@ static bool read_runs_at_once(struct replica *replica) {
 }
 
 /* Whether the command that was just parsed, with an empty reply queue, is answered without being
- * stored. An operator can thus inspect a full node. CONFIG SET and WAIT may be stored, but they are
- * small, and a client has only one at a time. */
+ * stored. An operator can thus inspect a full node. CONFIG SET, WAIT and small reads may be stored,
+ * because a client has only one at a time. */
 static bool is_answered_at_once(struct replica *replica, struct session *session) {
     const struct request_parser *parser = &session->parser;
     struct reply nowhere = {.protocol = session->protocol};
@@ -129,7 +132,7 @@ static bool is_answered_at_once(struct replica *replica, struct session *session
                (!INJECTED(replica->config.planted_memory, MEMORY_PLANTED_EVICTION_AWAITS_WINDOW) ||
                 replica->deferral.is_holding);
     case COMMAND_READ:
-        return read_runs_at_once(replica);
+        return parser->consumed <= SMALL_COMMAND_BYTES || read_runs_at_once(replica);
     case COMMAND_SESSION:
     case COMMAND_LOCAL:
         return true;
@@ -139,10 +142,9 @@ static bool is_answered_at_once(struct replica *replica, struct session *session
 
 bool session_needs_room(struct replica *replica, struct session *session,
                         enum request_status status) {
-    enum { PARTIAL_BYTES_MAX = 64 << 10 };
     switch (status) {
     case REQUEST_NEED_MORE:
-        return kept_bytes(session) + session->parser.wanted > PARTIAL_BYTES_MAX;
+        return kept_bytes(session) + session->parser.wanted > SMALL_COMMAND_BYTES;
     case REQUEST_DONE:
         return !is_answered_at_once(replica, session);
     case REQUEST_ERROR:
@@ -230,7 +232,10 @@ static void resume_all(struct replica *replica, bool is_before_input) {
 }
 
 void replica_resume_paused(struct replica *replica) {
+    uint64_t ready_context = replica->reads.ready_context;
     resume_all(replica, false);
+    if (write_order_note_resumed(replica, ready_context) && !replica->turn_was_long)
+        resume_all(replica, false);
 }
 
 void replica_resume_interrupted(struct replica *replica) {

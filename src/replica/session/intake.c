@@ -133,11 +133,15 @@ struct request session_parsed_request(const struct session *session,
 static bool take_command(struct replica *replica, struct session *session) {
     struct request request = session_parsed_request(session, &session->parser);
     session->last_command = request.command;
+    request.has_waited = session->wait.reason == REASON_READ_INDEX;
     struct verdict verdict = request.command == NULL
                                  ? session_admit_unresolved(replica, session, &request)
                                  : session_admit(replica, session, &request);
     session->wait.reason = verdict.kind == VERDICT_WAIT ? verdict.reason : REASON_NONE;
-    if (UNLIKELY(verdict.kind == VERDICT_WAIT)) return false;
+    if (UNLIKELY(verdict.kind == VERDICT_WAIT)) {
+        write_order_note_wait(replica, session, &request);
+        return false;
+    }
 
     uint8_t reply_mode = session->reply_mode;
     request.silent = reply_mode_take(session);
@@ -248,23 +252,6 @@ void session_write(struct replica *replica, struct session *session,
 }
 
 /* --- a read: at once, directly after the client's own write, or at a read index --------------- */
-
-/* The leader's lease is checked now, after the request's bytes were read (SAFETY 2, 6). */
-bool replica_may_read_at_once(struct replica *replica) {
-    switch (replica->config.read_mode) {
-    case REPLICA_READ_LOCAL:
-        return true;
-    case REPLICA_READ_INDEX:
-        return false;
-    case REPLICA_READ_LEASE:
-        break;
-    }
-    uint64_t now_us = INJECTED(replica->config.planted, REPLICA_PLANTED_STALE_LEASE)
-                          ? replica->first.now_us
-                          : replica->now.now_us;
-    return replica->leading && raft_has_lease(replica->raft, now_us) &&
-           replica->applied_index == raft_commit_index(replica->raft);
-}
 
 void session_read(struct replica *replica, struct session *session, const struct request *request) {
     bool is_first =

@@ -6,9 +6,9 @@ enum { LOCAL_WAIT_US = 500 * 1000 };
 
 void replica_session_confirm_login(struct replica *replica, struct session *session) {
     if (replica->config.is_witness) return; /* Its users do not come from the log. */
-    bool has_lease =
+    bool is_current =
         replica->config.read_mode != REPLICA_READ_LOCAL && replica_may_read_at_once(replica);
-    session->login_barrier = has_lease ? 0 : replica_barrier_begin(replica);
+    session->login_barrier = is_current ? 0 : replica_barrier_begin(replica);
     /* Only the first clients of such a node wait, not each one that monitors it. */
     if (replica_barrier_is_passed(replica, replica->reads.oldest_login_barrier)) {
         replica->reads.oldest_login_barrier = session->login_barrier;

@@ -1,8 +1,9 @@
-/* reads.c: reads that wait for a read index: requests, retries and time-outs. */
+/* reads.c: reads and checks that wait for a read index: requests, retries and time-outs. */
 #include "src/replica/session/session_internal.h"
 
 enum {
     READ_AGAIN_US = 1000,
+    READ_RIDES_US = 2000, /* as long as the server holds the first replies of a mixed pipeline */
 };
 
 bool replica_drain_reads(struct replica *replica) {
@@ -72,6 +73,23 @@ static void ask_for_reads(struct replica *replica) {
     (void)replica_ask_for_index(replica);
 }
 
+/* A read needs no read index if a write of its client follows: it runs just before that write. */
+static bool rides_on_write(const struct session *session) {
+    for (uint32_t at = session->queue.count; at-- > 0;) {
+        const struct pending *entry = reply_queue_at(&session->queue, at);
+        if (entry->kind == PENDING_WRITE) return true;
+        if (entry->kind == PENDING_READ && !entry->attached) return false;
+    }
+    return true;
+}
+
+static bool all_reads_ride(const struct replica *replica) {
+    for (uint32_t i = 0; i < replica->readers.count; i++)
+        if (!rides_on_write(replica->readers.at[i])) return false;
+    uint64_t oldest_us = replica_oldest_read_us(replica);
+    return oldest_us == UINT64_MAX || replica->now.now_us - oldest_us < READ_RIDES_US;
+}
+
 /* Waiting reads get a request of their own; if it seems lost, another one for all that wait. */
 void replica_tend_reads(struct replica *replica) {
     bool has_barrier = replica->reads.barrier_context > replica->reads.ready_context;
@@ -88,5 +106,34 @@ void replica_tend_reads(struct replica *replica) {
     bool lost =
         replica->reads.asked_context > replica->reads.ready_context && since_us >= READ_RETRY_US;
     bool again = replica->reads.read_met_deadline && since_us >= READ_AGAIN_US;
-    if (replica->reads.context_wanted || lost || again) ask_for_reads(replica);
+    bool rides = replica->reads.context_wanted && !has_barrier && all_reads_ride(replica);
+    if (rides) replica_pump_readers(replica); /* It drops those whose reads have run. */
+    if ((replica->reads.context_wanted && !rides) || lost || again) ask_for_reads(replica);
+}
+
+/* --- whether this node's state is recent enough to refuse or try a command -------------------- */
+
+/* A refusal reveals state, as a read does. So before a node refuses a command because of users,
+ * memory or slots, it obtains a read index and applies the log up to there. */
+bool session_is_outdated(struct replica *replica, struct session *session) {
+    if (session->queue.count > 0) return true;
+    bool can_catch_up = replica->state == REPLICA_RUNNING && replica->known_leader != 0 &&
+                        !replica->config.is_witness && !replica_is_halted(replica) &&
+                        replica_outage(replica) != OUTAGE_OWN_DISK;
+    if (!can_catch_up || replica_may_read_at_once(replica)) return false;
+    /* One barrier serves all commands that arrived before it began. */
+    if (session->freshness_barrier == 0 || session->freshness_bytes != session->input_bytes) {
+        session->freshness_bytes = session->input_bytes;
+        session->freshness_barrier = replica_barrier_begin(replica);
+        session->freshness_us = replica->now.now_us;
+        replica_add_reader(replica, session);
+    }
+    return !replica_barrier_is_passed(replica, session->freshness_barrier) &&
+           !replica_is_overdue(replica, session->freshness_us);
+}
+
+bool session_is_current(struct replica *replica, const struct session *session) {
+    if (replica_may_read_at_once(replica)) return true;
+    return session->freshness_barrier != 0 && session->freshness_bytes == session->input_bytes &&
+           replica_barrier_is_passed(replica, session->freshness_barrier);
 }

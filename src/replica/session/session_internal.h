@@ -23,6 +23,8 @@ struct gateway_callbacks {
     bool (*take)(struct replica *replica, struct session *session, const struct request *request);
     /* For the command being admitted: whether a queued read may concern its keys. */
     bool (*may_follow_read)(const struct session *session);
+    /* Whether a write that it had taken by this time is still on its way. */
+    bool (*has_earlier_write)(const struct replica *replica, uint64_t since_us);
     /* After its input was parsed as far as possible, while it changes its subscriptions. */
     void (*end_parsing)(struct replica *replica, struct session *session);
     /* Writes the reply of the session's first PENDING_GATEWAY. False if it has none yet. */
@@ -485,6 +487,9 @@ static inline bool may_be_tried(const struct replica *replica, const struct sess
            (command->likely_reads != NULL || command->id == ID_EXEC);
 }
 
+/* Whether this is a PUBLISH that will probably need no log entry, once the node is current. */
+bool session_may_publish_directly(struct replica *replica, const struct session *session,
+                                  const struct request *request);
 /* The last admission check: whether the command is worth a wait for a read index. */
 bool session_trial_waits(struct replica *replica, struct session *session,
                          const struct request *request);
@@ -493,13 +498,6 @@ bool session_try_as_read(struct replica *replica, struct session *session,
                          const struct request *request);
 bool session_try_transaction(struct replica *replica, struct session *session,
                              const struct request *exec);
-
-/* --- freshness.c ------------------------------------------------------------------------------ */
-/* True while the client has pending commands, or this node may lack a write that was acknowledged
- * before the client's command arrived. Starts to catch up. False too if the node cannot. */
-bool session_is_outdated(struct replica *replica, struct session *session);
-/* Tells these two cases apart: true if the node has caught up. */
-bool session_is_current(struct replica *replica, const struct session *session);
 
 /* A script's record says whether its node was above maxmemory: check_script_memory(). */
 static inline uint8_t session_memory_flag(const struct session *session,
@@ -643,3 +641,34 @@ void replica_fail_old_reads(struct replica *replica, uint64_t bound);
 void session_fail_old_reads(const struct replica *replica, struct session *session, uint64_t bound);
 /* Requests a read index for waiting reads, again if the last request seems lost. */
 void replica_tend_reads(struct replica *replica);
+/* True while the client has pending commands, or this node may lack a write that was acknowledged
+ * before the client's command arrived. Starts to catch up. False too if the node cannot. */
+bool session_is_outdated(struct replica *replica, struct session *session);
+/* Tells these two cases apart: true if the node has caught up. */
+bool session_is_current(struct replica *replica, const struct session *session);
+
+/* --- write_order.c ---------------------------------------------------------------------------- */
+
+struct verdict write_order_verdict(struct replica *replica, struct session *session,
+                                   const struct request *request);
+
+static inline struct verdict check_write_order(struct replica *replica, struct session *session,
+                                               const struct request *request) {
+    const struct command *command = request->command;
+    if (LIKELY((command->flags & (COMMAND_PUBSUB | COMMAND_SCRIPTED)) == 0) &&
+        command->id != ID_EXEC)
+        return verdict_run();
+    return write_order_verdict(replica, session, request);
+}
+
+/* For REASON_EARLIER_WRITES: whether the command is worth another check. */
+bool write_order_wait_is_over(const struct replica *replica, const struct session *session);
+/* Whether the batches that precede the session's admitted PUBLISH are applied. */
+bool write_order_is_applied(const struct replica *replica, const struct session *session);
+
+/* The session's next command has to wait, for the reason in session->wait. */
+void write_order_note_wait(struct replica *replica, const struct session *session,
+                           const struct request *request);
+/* All paused sessions were resumed with this read index applied. Returns true if a publisher may
+ * have been looked at before a write that it waits for. */
+bool write_order_note_resumed(struct replica *replica, uint64_t ready_context);

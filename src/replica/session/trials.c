@@ -3,12 +3,13 @@
  * These are a script that has only read lately, a write such as a failed SET NX (no_ops.h), a
  * transaction of reads, and a PUBLISH to this node's own clients. A trial is a linearizable read
  * (SAFETY 1 to 3): its client has nothing outstanding, the state is current, and a due key sends it
- * to the log. Without a lease, the state is only a prediction. The command then stays in the query
- * buffer until the node has applied a read index, and is admitted again. */
+ * to the log. On a node that cannot read at once, the state is only a prediction. The command then
+ * stays in the query buffer until the node has applied a read index, and is admitted again. */
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/run.h"
 #include "src/replica/session/session_internal.h"
+#include "storages/core/keyspace/publish.h"
 #include "storages/core/trials/no_ops.h"
 
 /* --- whether to try --------------------------------------------------------------------------- */
@@ -32,19 +33,21 @@ static bool could_be_refused(const struct replica *replica, const struct session
            (needs_memory && replica->free_memory.fullest.state != MEMORY_OPEN);
 }
 
-/* With its lease, the leader knows every confirmed subscription, and has delivered every committed
- * message. A change of subscriptions that this node has received earlier must come first: many
- * clients publish without awaiting the confirmation, a loading node confirms early, and a
- * subscriber that has disconnected must not be counted. */
-static bool may_publish_directly(struct replica *replica) {
-    return replica->config.read_mode == REPLICA_READ_LEASE && replica_may_read_at_once(replica) &&
-           !proposer_changes_topics(&replica->proposer);
+/* A DEL must not overtake the SET that another connection has sent. Commands of its own kind cannot
+ * give it anything to do, except that a move fills a key. Scripts count as reads. */
+static bool may_overtake_write(const struct replica *replica, const struct request *request) {
+    const struct command *command = request->command;
+    if ((command->flags & COMMAND_SCRIPTED) != 0 || request->has_waited) return false;
+    bool is_move = command->likely_reads == no_op_without_source;
+    return proposer_has_command_other_than(&replica->proposer, is_move ? 0 : command->id);
 }
 
 static enum read_odds odds_of(struct replica *replica, const struct session *session,
                               const struct request *request) {
     if (replica->state != REPLICA_RUNNING || replica->is_unloaded) return READS_UNLIKELY;
-    if (request->command->id == ID_PUBLISH && !may_publish_directly(replica)) return READS_UNLIKELY;
+    if (request->command->id == ID_PUBLISH ? !replica->leading
+                                           : may_overtake_write(replica, request))
+        return READS_UNLIKELY;
     struct command_trial trial = trial_of(replica, request);
     enum read_odds odds = request->command->likely_reads(&trial);
     if (UNLIKELY(odds == READS_UNSEEN))
@@ -86,10 +89,21 @@ static bool is_current(struct replica *replica, const struct session *session) {
            INJECTED(replica->config.planted, REPLICA_PLANTED_NO_OP_WITHOUT_READ_INDEX);
 }
 
-/* With more commands behind it, the wait would delay them, and their batch commits anyway. */
+bool session_may_publish_directly(struct replica *replica, const struct session *session,
+                                  const struct request *request) {
+    return request->command->id == ID_PUBLISH && session->queue.count == 0 &&
+           replica->config.read_mode != REPLICA_READ_LOCAL &&
+           odds_of(replica, session, request) != READS_UNLIKELY &&
+           emitter_reaches_only(replica->storages, request->args[1], replica->proposer.origin);
+}
+
+/* With more commands behind it, the wait would delay them, and their batch commits anyway. But the
+ * leader's wait is short, and spares all nodes a script. PUBLISH waits in write_order.c. */
 bool session_trial_waits(struct replica *replica, struct session *session,
                          const struct request *request) {
-    if (session->input_consumed < session->input.size || session->queue.count > 0 ||
+    bool delays_others = session->input_consumed < session->input.size &&
+                         !(replica->leading && (request->command->flags & COMMAND_SCRIPTED) != 0);
+    if (delays_others || session->queue.count > 0 || request->command->id == ID_PUBLISH ||
         replica_may_read_at_once(replica) || is_current(replica, session) ||
         may_span_shards(replica, session))
         return false;
@@ -103,15 +117,17 @@ bool session_trial_waits(struct replica *replica, struct session *session,
 /* --- trying ----------------------------------------------------------------------------------- */
 
 static void count_read(struct replica *replica) {
-    bool has_lease = replica_may_read_at_once(replica);
-    replica->statistics.reads_immediate += has_lease;
-    replica->statistics.reads_lease += has_lease;
-    replica->statistics.reads_index += !has_lease;
+    bool is_immediate = replica_may_read_at_once(replica);
+    replica->statistics.reads_immediate += is_immediate;
+    replica->statistics.reads_lease += is_immediate;
+    replica->statistics.reads_index += !is_immediate;
 }
 
 bool session_try_as_read(struct replica *replica, struct session *session,
                          const struct request *request) {
     if (!replica_may_read_at_once(replica) && !is_current(replica, session)) return false;
+    if (request->command->id == ID_PUBLISH && !write_order_is_applied(replica, session))
+        return false;
     enum read_odds odds = odds_of(replica, session, request);
     if (odds == READS_UNLIKELY || (odds == READS_NOW && !is_current(replica, session)))
         return false;

@@ -296,8 +296,7 @@ void batch_remove(struct batch *batch, uint32_t ordinal, size_t offset) {
 
 void batch_note_record(struct batch *batch, size_t size, struct session *session) {
     uint16_t id = load_u16(batch->image + ENTRY_HEADER_SIZE + batch->body_size + 4);
-    if (UNLIKELY((id >= ID_SUBSCRIBE && id <= ID_PUNSUBSCRIBE) || id == RECORD_CLIENT_GONE))
-        batch->changes_topics = true;
+    if (id != batch->sole_id) batch->sole_id = batch->count <= batch->has_allowance ? id : 0;
     batch->body_size += size;
     if (batch->count == batch->slot_capacity) {
         batch->slot_capacity = batch->slot_capacity == 0 ? 64 : batch->slot_capacity * 2;

@@ -88,6 +88,7 @@ enum command_record_id {
 
 /* Ids of pub/sub commands. */
 enum { ID_SUBSCRIBE = 600, ID_UNSUBSCRIBE, ID_PSUBSCRIBE, ID_PUNSUBSCRIBE, ID_PUBLISH };
+enum { ID_SPUBLISH = 612 };
 
 /* The one argument of RECORD_ALLOWANCE: i64 ceiling, i64 overshoot, u8 enum allowance_kind.
  * From LEVEL_OF_MEMORY_GATE on, a gate may follow (memory_gate.h). */
@@ -179,6 +180,7 @@ struct batch_slot {
 struct batch {
     struct batch *next;
     uint64_t number; /* set when sealed; 0 while open */
+    uint64_t serial; /* in the order of opening; 0 if it may have the records of earlier batches */
     struct chunk *chunk;
     char *image; /* the entry: header room and body */
     size_t body_size;
@@ -195,7 +197,7 @@ struct batch {
     bool is_apart;         /* batch_create_apart() */
     bool awaited_leader;   /* it was open or in flight during an election */
     bool lacks_groups;     /* batch_drop_commands(): the records inside groups have only slots */
-    bool changes_topics;   /* a record may change the receivers of a PUBLISH */
+    uint16_t sole_id;      /* of all its commands, or 0 if they differ */
     struct chunk *instead; /* given up: the empty batch of the same number; NULL while it is not */
 };
 

@@ -83,7 +83,9 @@ void proposer_renew_origin(struct proposer *proposer, uint64_t nonce) {
 
 struct batch *proposer_open_batch(struct proposer *proposer, uint64_t now_us) {
     CHECK(proposer->open == NULL);
-    return proposer->open = batch_create(proposer->chunk, now_us);
+    proposer->open = batch_create(proposer->chunk, now_us);
+    proposer->open->serial = ++proposer->opened;
+    return proposer->open;
 }
 
 struct batch *proposer_open_batch_apart(struct proposer *proposer, uint64_t now_us) {
@@ -148,14 +150,21 @@ bool proposer_note_gap(struct proposer *proposer, uint64_t number, uint64_t now_
     return true;
 }
 
-/* --- dropping commands ------------------------------------------------------------------------ */
-
-bool proposer_changes_topics(const struct proposer *proposer) {
+bool proposer_has_batch_through(const struct proposer *proposer, uint64_t serial) {
     for (const struct batch *batch = proposer->oldest; batch != NULL; batch = batch->next)
-        if (batch->changes_topics) return true;
-    return (proposer->open != NULL && proposer->open->changes_topics) ||
-           (proposer->postponed != NULL && proposer->postponed->changes_topics);
+        if (batch->serial <= serial) return true;
+    return (proposer_has_open_records(proposer) && proposer->open->serial <= serial) ||
+           proposer->postponed != NULL;
 }
+
+bool proposer_has_command_other_than(const struct proposer *proposer, uint16_t id) {
+    for (const struct batch *batch = proposer->oldest; batch != NULL; batch = batch->next)
+        if (id == 0 || batch->sole_id != id) return true;
+    return (proposer_has_open_records(proposer) && (id == 0 || proposer->open->sole_id != id)) ||
+           proposer->postponed != NULL;
+}
+
+/* --- dropping commands ------------------------------------------------------------------------ */
 
 size_t proposer_drop_commands(struct proposer *proposer) {
     size_t bytes = 0;

@@ -15,6 +15,7 @@ struct proposer {
     uint64_t nonce;           /* of the origin that is, or will be, this node's */
     uint64_t origin_asked_us; /* when it was last requested; 0: request it at once */
     uint64_t next_number;     /* of the next batch to be sealed */
+    uint64_t opened;          /* the serial of the newest batch */
 
     struct batch *open;       /* NULL: nothing to seal */
     struct batch *postponed;  /* commands that wait for the end of CLIENT PAUSE, or NULL */
@@ -82,8 +83,10 @@ struct batch *proposer_take_oldest(struct proposer *proposer);
  * true, for a resend, only now and then. */
 bool proposer_note_gap(struct proposer *proposer, uint64_t number, uint64_t now_us);
 
-/* Whether a batch that is not applied yet, sealed or not, may change subscriptions. */
-bool proposer_changes_topics(const struct proposer *proposer);
+/* These look at the batches that are not applied yet, sealed or not. */
+bool proposer_has_batch_through(const struct proposer *proposer, uint64_t serial);
+/* With the id 0, any command counts. */
+bool proposer_has_command_other_than(const struct proposer *proposer, uint16_t id);
 
 /* --- dropping commands (consensus/held_writes.h) ---------------------------------------------- */
 

@@ -199,7 +199,8 @@ struct replica_config {
     uint64_t scrub_interval_us;              /* between two reads of a witness's files */
     struct bytes witness_users; /* a witness's own, as users_save() writes them; lent */
     enum replica_read_mode read_mode;
-    uint32_t protocol; /* the newest version of the peer protocol that this node speaks */
+    bool polls_clients; /* the driver serves replica_wanted_poll() */
+    uint32_t protocol;  /* the newest version of the peer protocol that this node speaks */
     char cluster[JOURNAL_ID_SIZE]; /* the cluster's id, in the journal's headers */
     bool is_unfounded;             /* the cluster does not exist yet: replica_found() */
     bool is_alone;                 /* as far as is known before the log is read */
@@ -384,6 +385,10 @@ bool replica_client_may_read(const struct replica *replica, const struct session
  * that used up the last turn goes on only at the end of this one. */
 bool replica_has_interrupted(const struct replica *replica);
 void replica_go_on(struct replica *replica, struct replica_moment moment);
+/* Not 0: a command waits until the driver has polled all clients after this call, passed on their
+ * input, and returned this number to replica_note_poll(). That function ignores 0. */
+uint64_t replica_wanted_poll(const struct replica *replica);
+void replica_note_poll(struct replica *replica, uint64_t poll);
 /* The driver has sent output: parsing that stopped at the soft bound goes on. */
 void replica_client_sent(struct replica *replica, struct session *session,
                          struct replica_moment moment);
@@ -653,7 +658,7 @@ bool replica_operation_answered(const struct replica *replica, uint64_t number,
 /* Nobody waits for it any more. */
 void replica_operation_forget(struct replica *replica, uint64_t number);
 
-/* Whether a read needs no read index now: by the leader's lease, or by raft-read-mode local. */
+/* Whether a read needs no read index now: on the only voter, by a lease, or in the mode local. */
 bool replica_may_read_at_once(struct replica *replica);
 /* A linearizable read of nothing, whatever the read mode: it is passed once everything that was
  * committed before it was begun is applied here. */

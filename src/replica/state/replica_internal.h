@@ -266,17 +266,25 @@ struct outgoing_packets {
 
 /* read_index.c, reads.c */
 struct read_indexes {
-    uint64_t next_context;  /* of this turn's request */
-    bool context_wanted;    /* some read of this turn waits for it */
-    bool read_met_deadline; /* some read waits for a tick: it needs another request */
-    uint64_t ready_context; /* reads with a context not above it may run */
-    uint64_t asked_us;      /* when the newest request was sent */
+    uint64_t next_context;    /* of this turn's request */
+    bool context_wanted;      /* some read of this turn waits for it */
+    bool read_met_deadline;   /* some read waits for a tick: it needs another request */
+    uint64_t granted_context; /* the newest request that was granted, applied or not */
+    uint64_t ready_context;   /* reads with a context not above it may run */
+    uint64_t asked_us;        /* when the newest request was sent */
     uint64_t asked_context;
     struct granted_read *granted; /* granted, index not yet applied */
     uint32_t granted_count, granted_capacity;
     uint64_t leader_stamp_ms; /* the leader's present time with the newest granted read */
     uint64_t barrier_context; /* the newest barrier's */
     uint64_t oldest_login_barrier, oldest_login_us; /* provisional_login.c */
+};
+
+/* write_order.c */
+struct write_order {
+    uint64_t wanted_poll, finished_poll; /* numbers: see replica_wanted_poll() */
+    uint64_t held_barrier;               /* the newest that a write has waited for in admission */
+    uint64_t resumed_context;            /* the writes that waited for it have been admitted */
 };
 
 /* time.c */
@@ -437,6 +445,9 @@ struct replica {
     /* Written by: consensus/, session/, replica.c, events.c */
     struct read_indexes reads;
 
+    /* Written by: session/write_order.c */
+    struct write_order write_order;
+
     /* Written by: session/, clients.c, replica.c */
     uint64_t next_session;
     struct session_list readers;   /* whose reads wait for an index */
@@ -544,6 +555,7 @@ struct request {
     bool in_group;
     bool is_tracked; /* what it reads is noted (tracking.h), if it reads */
     bool is_trial;   /* command_call.is_trial */
+    bool has_waited; /* for the read index of its trial */
     bool no_touch;   /* command_call.no_touch */
     bool is_judged;  /* it stands for a command that its user may run, and needs no rights itself */
     bool is_substitute; /* command_call.instead of another request */

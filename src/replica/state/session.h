@@ -128,6 +128,13 @@ struct multi_logins {
 };
 
 /* "Written by" names the owners of the fields after it, which tests/purity/owners.py enforces. */
+/* session/write_order.c: the wait of the commands up to `input_bytes` that publish. */
+struct session_order {
+    enum order_stage { ORDER_POLL, ORDER_HELD_WRITES, ORDER_BATCHES } stage;
+    uint64_t awaited; /* by stage: the number of a poll, a barrier, or the serial of a batch */
+    uint64_t input_bytes, since_us;
+};
+
 struct session {
     /* Written by: clients.c, ../server/ */
     uint64_t id;  /* CLIENT ID: unique on this node while the process lives */
@@ -164,6 +171,9 @@ struct session {
     bool awaits_user; /* who it is, is found out before its next command is judged: as by AUTH */
     uint64_t login_barrier, login_us; /* provisional_login.h; barrier 0: the login is final */
 
+    /* Written by: session/write_order.c */
+    struct session_order order;
+
     /* Written by: session/rights.c */
     struct session_login login;
 
@@ -184,7 +194,7 @@ struct session {
     uint32_t speculation_limit;               /* speculation.h */
     bool is_out_of_memory;                    /* its node, when it last sent a script */
     struct wait wait;                         /* of its next command */
-    uint64_t freshness_barrier, freshness_us; /* freshness.c; barrier 0: it has needed none */
+    uint64_t freshness_barrier, freshness_us; /* session/reads.c; barrier 0: it has needed none */
     uint64_t freshness_bytes;                 /* input_bytes when that barrier began */
     uint32_t subscriptions; /* planned when parsed: decide RESP2's subscribed context */
     bool subscribed_ever;

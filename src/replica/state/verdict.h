@@ -17,8 +17,9 @@ enum verdict_kind {
 enum verdict_reason {
     REASON_NONE,
     REASON_EARLIER_COMMANDS,  /* it must not overlap with the client's pending commands */
-    REASON_STALE_STATE,       /* this node may lag, so it cannot decide yet (freshness.c) */
+    REASON_STALE_STATE,       /* this node may lag, so it cannot decide yet (session/reads.c) */
     REASON_READ_INDEX,        /* it will probably be answered as a read (trials.c) */
+    REASON_EARLIER_WRITES,    /* its message must not overtake them (write_order.c) */
     REASON_CONTENTION,        /* other nodes' clients go first with this WATCH (contention.h) */
     REASON_NOT_ALLOWED,       /* wrong arguments, or not allowed on this connection */
     REASON_PERMISSION,        /* ACL */

@@ -52,6 +52,7 @@ struct client_list {
     struct client *readable;    /* found so by this turn's poll, and not yet read from */
     struct buffer spare_output; /* lent to clients with large replies, so it stays in the cache */
     uint64_t served_term;       /* for clients_note_leader(); 0 while the node does not serve */
+    uint64_t poll;              /* replica_wanted_poll() that is under way, or 0 */
     bool has_peeked;            /* at a TLS stream, whose input no poll will report */
     struct client_tally tally;
     uint32_t thread_clients[IO_THREADS_MAX]; /* by client_thread() */
@@ -886,6 +887,17 @@ void clients_read(struct server *server) {
         read_group(server);
         if (watchdog_turn_is_long(server->watchdog)) server->client_list->readable = NULL;
     }
+    if (server->io_threads != NULL && io_threads_are_polling(server->io_threads)) return;
+    replica_note_poll(server->replica, server->client_list->poll);
+    server->client_list->poll = 0;
+}
+
+bool clients_begin_poll(struct server *server) {
+    struct client_list *list = server->client_list;
+    if (list->poll != 0) return false;
+    list->poll = replica_wanted_poll(server->replica);
+    if (list->poll != 0 && server->io_threads != NULL) io_threads_poll(server->io_threads);
+    return list->poll != 0 && server->io_threads == NULL;
 }
 
 /* --- beginning ------------------------------------------------------------------------------- */

@@ -87,6 +87,8 @@ void client_close_later(struct client *client);
 void client_stop_reading(struct client *client);
 /* Reads from those that this turn's poll found readable, in the order in which it did. */
 void clients_read(struct server *server);
+/* Serves replica_wanted_poll(), at the end of a turn. True if the loop's poll must not wait. */
+bool clients_begin_poll(struct server *server);
 void clients_close_marked(struct server *server);
 void clients_close_all(struct server *server);
 /* Writes the session's output once, as far as the socket takes it, unless it is held (hold.h). */

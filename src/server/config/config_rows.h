@@ -501,7 +501,7 @@
     X(RAFT_REPLACE_LOST, "raft-replace-lost", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)     \
     X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "25", 0, NULL, CONFIG_INTEGER_OF(2, 25))     \
     X(LUA_ACCEPT_PROBE, "lua-accept-probe", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
-    X(RAFT_READ_MODE, "raft-read-mode", NULL, "lease", 0, NULL, CONFIG_CHOICE_OF(read_mode))       \
+    X(RAFT_READ_MODE, "raft-read-mode", NULL, "index", 0, NULL, CONFIG_CHOICE_OF(read_mode))       \
     X(RAFT_LOG, "raft-log", NULL, "yes", 0, NULL, CONFIG_YES_NO)                                   \
     X(RAFT_FSYNC, "raft-fsync", NULL, "yes", 0, NULL, CONFIG_YES_NO)                               \
     X(RAFT_INFLIGHT_BATCHES, "raft-inflight-batches", NULL, "1024",                                \

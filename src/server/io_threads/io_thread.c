@@ -181,6 +181,9 @@ static bool carry_out(struct io_thread *thread, const struct message *request) {
     case IO_REQUEST_CLOSE:
         close_socket(thread, connection);
         return true;
+    case IO_REQUEST_POLL:
+        thread->owes_poll = true;
+        return true;
     case IO_REQUEST_STOP:
         return false;
     }
@@ -209,7 +212,7 @@ static void serve_sockets(struct io_thread *thread) {
         return;
     }
     atomic_store(&thread->is_waiting, true);
-    int timeout_ms = message_queue_refresh(&thread->requests) ? 0 : -1;
+    int timeout_ms = message_queue_refresh(&thread->requests) || thread->owes_poll ? 0 : -1;
     int count = epoll_wait(thread->epoll_fd, events, POLL_EVENTS_MAX, timeout_ms);
     atomic_store(&thread->is_waiting, false);
     for (int i = 0; i < count && !io_thread_is_full(thread); i++) {
@@ -219,6 +222,9 @@ static void serve_sockets(struct io_thread *thread) {
         if (events[i].events != EPOLLIN) write_backlog(thread, connection);
         update(thread, connection);
     }
+    if (!thread->owes_poll || count < 0) return;
+    thread->owes_poll = false;
+    report(thread, NULL, IO_EVENT_POLLED);
 }
 
 static void publish_events(struct io_thread *thread) {

@@ -19,11 +19,12 @@ enum io_request {
     IO_REQUEST_AWAIT,  /* payload: the value of `sent` to report, a u64 */
     IO_REQUEST_SHUT_DOWN,
     IO_REQUEST_CLOSE,
+    IO_REQUEST_POLL, /* has no subject, nor has its answer, IO_EVENT_POLLED */
     IO_REQUEST_STOP, /* has no subject */
 };
 
-/* To the loop: enum io_event_kind, and this. */
-enum { IO_EVENT_CLOSED = IO_EVENT_SENT + 1 };
+/* To the loop: enum io_event_kind, and these. */
+enum { IO_EVENT_CLOSED = IO_EVENT_SENT + 1, IO_EVENT_POLLED };
 
 /* The thread's part of a connection. The loop reads only the atomic fields. */
 struct io_socket {
@@ -56,6 +57,7 @@ struct io_thread {
     char padding_1[CACHE_LINE_BYTES];
 
     _Atomic uint64_t backlog_bytes; /* allocated, for all of its sockets */
+    bool owes_poll;
     pthread_t handle;
     int epoll_fd, wake_fd;
     struct ev_loop *loop;

@@ -11,6 +11,7 @@ struct io_threads {
     struct ev_prepare before_poll;
     uint32_t current;   /* the thread whose events are being taken */
     uint32_t unvisited; /* threads, from `current` on, that may have collected events left */
+    uint32_t polling;   /* threads that have not answered io_threads_poll() */
     uint32_t count;
     char padding_1[CACHE_LINE_BYTES];
     struct ev_async waker; /* written by all threads */
@@ -110,6 +111,8 @@ bool io_threads_next(struct io_threads *threads, struct io_event *event) {
         struct io_connection *connection = message->subject;
         if (message->kind == IO_EVENT_CLOSED) {
             memory_release(connection);
+        } else if (message->kind == IO_EVENT_POLLED) {
+            threads->polling--;
         } else if (connection->owner != NULL) {
             if (message->kind == IO_EVENT_INPUT) credit_use(&connection->credit, message->size);
             *event = (struct io_event){.kind = (enum io_event_kind)message->kind,
@@ -119,6 +122,17 @@ bool io_threads_next(struct io_threads *threads, struct io_event *event) {
         }
     }
     return false;
+}
+
+void io_threads_poll(struct io_threads *threads) {
+    CHECK(threads->polling == 0);
+    threads->polling = threads->count;
+    for (uint32_t i = 0; i < threads->count; i++)
+        message_queue_push(&threads->at[i]->requests, NULL, IO_REQUEST_POLL, (struct bytes){0});
+}
+
+bool io_threads_are_polling(const struct io_threads *threads) {
+    return threads->polling > 0;
 }
 
 /* --- connections ------------------------------------------------------------------------------ */

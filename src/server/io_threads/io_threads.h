@@ -34,6 +34,11 @@ void io_threads_collect(struct io_threads *threads);
  * the loop polls, the poll does not wait. */
 bool io_threads_next(struct io_threads *threads, struct io_event *event);
 
+/* Makes each thread read its readable sockets. They count as polling until the resulting events
+ * are taken, and must not be asked again before. */
+void io_threads_poll(struct io_threads *threads);
+bool io_threads_are_polling(const struct io_threads *threads);
+
 /* --- connections ------------------------------------------------------------------------------ */
 
 /* Gives the stream to the thread with the fewest connections, which reads nothing before the first

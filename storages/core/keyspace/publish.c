@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/glob.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/work.h"
@@ -46,6 +47,30 @@ uint64_t emitter_publish(struct storages *storages, struct bytes channel, struct
         count += address_all(storages, pattern, NULL, text);
     }
     return count;
+}
+
+static bool is_only_for(const struct topic *topic, uint64_t origin) {
+    for (uint32_t i = 0; topic != NULL && i < table_size(topic->subscribers); i++) {
+        const struct subscriber *subscriber = table_at(topic->subscribers, i);
+        if (subscriber->id.origin != origin) return false;
+    }
+    return true;
+}
+
+bool emitter_reaches_only(const struct storages *storages, struct bytes channel, uint64_t origin) {
+    const struct table *patterns = storages->emitter->topics[TOPIC_PATTERN];
+    for (uint32_t i = 0; i < table_size(patterns); i++) {
+        const struct topic *pattern = table_at(patterns, i);
+        uint64_t steps = 1 << 16; /* A pattern that needs more may count as no match. */
+        if (!is_only_for(pattern, origin) &&
+            glob_match_within(topic_key(pattern), channel, false, &steps))
+            return false;
+    }
+    return is_only_for(table_get(storages->emitter->topics[TOPIC_CHANNEL], channel), origin);
+}
+
+bool emitter_has_script_publisher(const struct storages *storages) {
+    return storages->emitter->has_script_publisher;
 }
 
 /* --- event channels --------------------------------------------------------------------------- */

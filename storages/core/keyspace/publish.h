@@ -11,6 +11,11 @@ uint64_t emitter_publish(struct storages *storages, struct bytes channel, struct
 uint64_t emitter_publish_to(struct storages *storages, enum topic_kind kind, struct bytes channel,
                             struct bytes text);
 
+/* Predicts whether emitter_publish() would write only to the subscribers of this origin. */
+bool emitter_reaches_only(const struct storages *storages, struct bytes channel, uint64_t origin);
+/* Whether a script has published since these storages were loaded. It differs between nodes. */
+bool emitter_has_script_publisher(const struct storages *storages);
+
 /* Publishes on a channel on which Hamok itself announces a change, from LEVEL_OF_REDIS_8 on
  * (docs/reference/pubsub.md). Such an event goes only to clients that subscribe to the channel by
  * name, so that an existing `PSUBSCRIBE *` receives nothing new. It is not part of any digest. */

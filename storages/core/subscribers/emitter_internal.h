@@ -88,6 +88,7 @@ struct emitter {
     struct table *topics[TOPIC_KINDS]; /* by name */
     struct table *subscribers;
     struct topic **slots; /* each slot's list; node-local; NULL until there is a sharded channel */
+    bool has_script_publisher; /* node-local */
 };
 
 /* Keys of the tables. */

@@ -10,7 +10,7 @@ pytestmark = pytest.mark.cluster(nodes=1)
 
 
 def await_direct(client):
-    """A node that has just started, or has been stalled, has no lease yet."""
+    """A node that has just started may not lead yet."""
     before = client.info("raft_publish_direct")
     await_fact(lambda: client.ask("PUBLISH probe x") == 0 and client.info("raft_publish_direct") != before,
                "a message without the log")

@@ -658,10 +658,10 @@ Test(operations, a_shutdown_is_aborted_while_it_hands_over, .fini = end) {
     int other = other_follower(leader, follower);
     redisContext *client = node_connect(cluster, leader), *asks = node_connect(cluster, leader);
     cr_expect(ask_is(client, "ERR No shutdown in progress.", "SHUTDOWN ABORT"));
+    int fd = redisFreeKeepFd(connect_confirmed(leader));
     /* Nobody has what it would take over: both others stand still. */
     node_signal(cluster, follower, SIGSTOP);
     node_signal(cluster, other, SIGSTOP);
-    int fd = connect_port(cluster->nodes[leader].port);
     cr_assert_eq(write(fd, "SET a 1\r\n", 9), 9);
     AWAIT(node_info(cluster, leader, "raft_inflight_bytes") > 0);
     redisAppendCommand(asks, "SHUTDOWN");

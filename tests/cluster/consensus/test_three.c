@@ -243,8 +243,9 @@ static int leader_besides(struct cluster *cluster, int old) {
     return -1;
 }
 
-Test(three, a_leader_that_slept_reads_nothing_stale) {
-    struct cluster *cluster = cluster_create_running(3, NULL);
+Test(three, a_leader_that_slept_reads_nothing_stale_by_its_lease) {
+    const char *const options[] = {"--raft-read-mode", "lease", NULL};
+    struct cluster *cluster = cluster_create_running(3, options);
     for (int round = 0; round < 5; round++) {
         int old = cluster_leader(cluster), next = -1;
         redisContext *at_old = node_connect(cluster, old);

@@ -22,6 +22,7 @@ PLACES = ["arriving", "multi", "open", "sealed", "log"]
 def hold_request(node, others, place):
     """Returns the request's client. The other nodes are down afterwards."""
     client, observer = Connection(node), Connection(node)
+    expect(client.ask("EXISTS held"), 0, "its login is confirmed")
     text = request("SET", "held", b"v" * VALUE_MB * MB)
     if place == "multi":
         expect(client.ask("MULTI"), "+OK", "a transaction begins")

@@ -92,6 +92,7 @@ def test_truncated_entry_takes_no_memory():
         deposed = members.leader()
         others = nodes.Members(node for node in members if node is not deposed)
         client, observer = Connection(deposed), Connection(deposed)
+        expect(client.ask("EXISTS large"), 0, "its login is confirmed")
         text = request("SET", "large", b"v" * size * MB)
         client.socket.sendall(text[:-2])
         for node in others:

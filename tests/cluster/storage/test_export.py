@@ -100,6 +100,7 @@ def test_uncommitted_entries():
     with nodes.Cluster(build.SERVER, 3, ["--raft-election-timeout", "1000"]) as cluster:
         leader = nodes.leader(cluster)
         client = Connection(leader)
+        expect(client.ask("DBSIZE"), 0, "its login is confirmed")
         for node in cluster:
             if node is not leader:
                 suspend(node)

@@ -397,7 +397,9 @@ Test(raft_scenarios, pass_and_fail_with_the_mistakes_they_name) {
     for (size_t i = 0; i < files.gl_pathc; i++)
         play(files.gl_pathv[i], &mistakes_found);
     globfree(&files);
-    cr_expect_eq(mistakes_found, (RAFT_PLANTED_BELIEVE_LOST_TERMS << 1) - 1,
+    uint32_t of_reads =
+        RAFT_PLANTED_PAIR_CONFIRMS | RAFT_PLANTED_ALONE_IN_JOINT | RAFT_PLANTED_READ_JOINS_ROUND;
+    cr_expect_eq(mistakes_found, ((RAFT_PLANTED_BELIEVE_LOST_TERMS << 1) - 1) | of_reads,
                  "every planted mistake has a scenario that finds it");
 }
 

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "base/memory.h"
+#include "src/replica/state/replica_internal.h"
 #include "src/replica/state/task.h"
 #include "storages/core/acl/users.h"
 #include "tests/unit/fixtures/replica_box.h"
@@ -119,6 +120,7 @@ Test(provisional_login, becomes_final_without_a_command) {
 }
 
 Test(provisional_login, is_final_at_once_on_a_leader_with_a_lease) {
+    box.replicas[admin->node]->config.read_mode = REPLICA_READ_LEASE;
     connect_guest(admin->node);
     cr_expect_eq(guest->session->login_barrier, 0);
 }

@@ -1,6 +1,7 @@
-/* Commands that may write, sent where they do not: they need no entry of the log. */
+/* Reads, and commands that may write but do not: their log entries and their packets. */
 #include <criterion/criterion.h>
 
+#include "src/replica/state/replica_internal.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 static uint64_t applied_by(const struct replica_box *box, uint32_t node) {
@@ -79,5 +80,93 @@ Test(reads, find_what_was_written_elsewhere_at_once) {
             box_client_close(&box, other);
         }
     }
+    replica_box_clear(&box);
+}
+
+static uint32_t read_packets;
+
+/* Counts the requests for a read index, and the heartbeats that ask for an answer. */
+static bool count_read_packets(uint32_t from, struct replica_packet *packet) {
+    (void)from;
+    struct raft_message message;
+    struct bytes body = bytes_slice(buffer_bytes(&packet->head), 1, SIZE_MAX);
+    if (packet->head.data[0] == PACKET_RAFT && packet->span_count == 0 &&
+        raft_message_decode(body, NULL, &message, NULL, 0) == ERROR_NONE)
+        read_packets += message.type == RAFT_READ ||
+                        (message.type == RAFT_HEARTBEAT && message.as.heartbeat.heartbeat != 0);
+    return false;
+}
+
+Test(reads, take_no_more_packets_than_a_quorum_needs) {
+    enum { READS = 20, BEATS_MAX = 6 }; /* regular rounds that are due meanwhile */
+    static const struct {
+        uint32_t nodes;
+        bool is_leader;
+        const char *commands, *replies;
+        uint32_t packets;
+    } cases[] = {
+        {3, true, "GET k\r\nGET k\r\n", "$-1\r\n$-1\r\n", 2},
+        {3, false, "GET k\r\nGET k\r\n", "$-1\r\n$-1\r\n", 1},
+        {5, false, "GET k\r\n", "$-1\r\n", 5},
+        {3, true, "GET k\r\nSET a 1\r\nGET k\r\n", "$-1\r\n+OK\r\n$-1\r\n", 0},
+        {3, false, "GET k\r\nSET a 1\r\n", "$-1\r\n+OK\r\n", 0},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct replica_box box;
+        uint32_t leader = replica_box_begin(&box, cases[i].nodes);
+        struct box_client *client =
+            replica_box_client(&box, cases[i].is_leader ? leader : leader % 3 + 1);
+        box.delays = count_read_packets;
+        read_packets = 0;
+        for (int read = 0; read < READS; read++) {
+            box_client_send(&box, client, cases[i].commands);
+            cr_assert(box_client_expect(&box, client, cases[i].replies), "row %zu", i);
+        }
+        uint32_t least = READS * cases[i].packets, most = least + BEATS_MAX * (cases[i].nodes - 1);
+        cr_expect(read_packets >= least && read_packets <= most, "row %zu: %u", i, read_packets);
+        box_client_close(&box, client);
+        replica_box_clear(&box);
+    }
+}
+
+Test(reads, send_few_heartbeats_to_a_follower_that_does_not_answer) {
+    enum { READS = 1000 };
+    struct replica_box box;
+    uint32_t leader = replica_box_begin(&box, 3), silent = leader % 3 + 1;
+    struct box_client *client = replica_box_client(&box, leader);
+    box.cut[silent] = true;
+    uint64_t before = replica_statistics(box.replicas[leader])->packets_out;
+    for (int read = 0; read < READS; read++) {
+        box_client_send(&box, client, "GET k\r\n");
+        replica_box_run(&box, 10);
+        cr_assert(box_client_expect(&box, client, "$-1\r\n"));
+    }
+    cr_expect_lt(replica_statistics(box.replicas[leader])->packets_out - before, READS * 3 / 2);
+    box.cut[silent] = false;
+    box.cut[silent % 3 + 1] = true;
+    box_client_send(&box, client, "GET k\r\n");
+    cr_expect(box_client_expect(&box, client, "$-1\r\n"), "it confirms reads again");
+    box_client_close(&box, client);
+    replica_box_clear(&box);
+}
+
+Test(reads, do_not_wait_long_for_the_write_behind_them) {
+    struct replica_box box;
+    struct box_client *client = replica_box_client(&box, replica_box_begin(&box, 3));
+    box.starved[1] = box.starved[2] = box.starved[3] = true;
+    box_client_send(&box, client, "GET k\r\nSET k 1\r\n");
+    for (int step = 0; step < 50; step++)
+        replica_box_run(&box, 100);
+    cr_expect(bytes_equal(buffer_bytes(&client->replies), BYTES("$-1\r\n")));
+    box_client_close(&box, client);
+    replica_box_clear(&box);
+}
+
+Test(reads, run_at_once_on_the_only_voter) {
+    struct replica_box box;
+    struct box_client *client = replica_box_client(&box, replica_box_begin(&box, 1));
+    box_client_send(&box, client, "GET k\r\n");
+    cr_expect(bytes_equal(buffer_bytes(&client->session->output), BYTES("$-1\r\n")));
+    box_client_close(&box, client);
     replica_box_clear(&box);
 }

@@ -247,6 +247,23 @@ static uint32_t fill_to_the_bound(struct replica_box *box, struct box_client *cl
     return count;
 }
 
+Test(replica, at_its_bound_a_node_answers_reads_at_a_read_index) {
+    struct replica_box box;
+    replica_box_init(&box, 3);
+    box.inflight_bytes_max = 256 * 1024;
+    uint32_t leader = replica_box_start(&box);
+    struct box_client *filler = replica_box_client(&box, leader),
+                      *client = replica_box_client(&box, leader);
+    box.starved[1] = box.starved[2] = box.starved[3] = true;
+    (void)fill_to_the_bound(&box, filler);
+    box_client_send(&box, client, "GET x\r\nGET y\r\n");
+    cr_expect(box_client_expect(&box, client, "$-1\r\n$-1\r\n"));
+    cr_expect_eq(filler->replies.size, 0);
+    box_client_close(&box, filler);
+    box_client_close(&box, client);
+    replica_box_clear(&box);
+}
+
 Test(replica, at_its_bound_a_node_answers_what_needs_no_room) {
     struct replica_box box;
     replica_box_init(&box, 3);
@@ -262,6 +279,7 @@ Test(replica, at_its_bound_a_node_answers_what_needs_no_room) {
     size_t inflight = replica_inflight_bytes(replica);
     cr_expect_lt(inflight, box.inflight_bytes_max + 71 * 1000);
 
+    box.replicas[leader]->config.read_mode = REPLICA_READ_LEASE;
     box_client_send(&box, client,
                     "GET x\r\nNOSUCH\r\nCOMMAND GETKEYS GET y\r\nINCR x\r\nGET x\r\n");
     cr_expect(bytes_equal(buffer_bytes(&client->session->output),

@@ -316,8 +316,7 @@ Test(replica_members, writes_under_way_on_a_removed_node_end_with_the_truth) {
     struct replica_change change = of_node(REPLICA_REMOVE, gone);
     uint64_t ticket =
         replica_change_members(box.replicas[leader], &change, replica_box_moment(&box, leader));
-    replica_tick(box.replicas[leader], replica_box_moment(&box, leader));
-    replica_turn_end(box.replicas[leader], replica_box_moment(&box, leader));
+    replica_box_run(&box, 40 * 1000); /* It confirms its leadership, and asks itself again. */
     for (int i = 0; i < 40; i++) {
         box_client_send(&box, client, "INCR total\r\n");
         replica_box_run(&box, 500);
@@ -857,6 +856,7 @@ static struct replica_change_status ask_leader(struct replica_box *box, uint32_t
     buffer_append(&request, change.member.uuid, MEMBER_UUID_SIZE);
     buffer_append_bytes(&request, bytes_of_text(change.member.host));
     struct replica *replica = box->replicas[leader];
+    replica->config.read_mode = REPLICA_READ_LEASE; /* so that it answers the first request */
     cr_assert_eq(replica_accept_change(replica, leader % 3 + 1, buffer_bytes(&request)),
                  ERROR_NONE);
     struct replica_packet *answer = replica_next_packet(replica);

@@ -696,6 +696,7 @@ Test(search_node, queries_yield_or_share_a_limit) {
     begin(3);
     ask(clients[leader], CREATE COUNT, ":3\r\n");
     clock_step_us = 50 * 1000;
+    box.replicas[leader]->config.read_mode = REPLICA_READ_LEASE; /* They run when they arrive. */
     box_client_send(&box, clients[leader], COUNT COUNT);
     cr_expect_eq(clients[leader]->session->output.size, strlen("*1\r\n:3\r\n"));
     await(clients[leader], "*1\r\n:3\r\n*1\r\n:3\r\n");

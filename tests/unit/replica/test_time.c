@@ -407,6 +407,7 @@ Test(time, a_leader_whose_machine_may_have_been_paused_has_no_lease, .fini = end
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         begin(3);
         uint32_t leader = replica_box_leader(&box);
+        box.replicas[leader]->config.read_mode = REPLICA_READ_LEASE;
         expect(leader, "SET key value\r\n", "+OK\r\n");
         replica_box_run(&box, SECOND);
         struct box_client *client = replica_box_client(&box, leader);

@@ -94,6 +94,46 @@ Test(trials, a_follower_that_lags_logs_what_only_seemed_to_change_nothing, .init
     box_client_close(&box, client);
 }
 
+Test(trials, commands_of_two_connections_keep_their_order, .init = begin, .fini = end) {
+    static const struct {
+        const char *first, *first_reply, *second, *second_reply;
+    } cases[] = {
+        {"SET k 1\r\n", "+OK\r\n", "DEL k\r\n", ":1\r\n"},
+        {"DEL k\r\n", ":0\r\n", "SET k 1\r\n", "+OK\r\n"},
+        {"DEL k\r\n", ":1\r\n", "SETNX k 2\r\n", ":1\r\n"},
+        {"FLUSHALL\r\n", "+OK\r\n", "SET k 3 NX\r\n", "+OK\r\n"},
+        {"RPUSH a x\r\n", ":1\r\n", "RPOPLPUSH a b\r\n", "$1\r\nx\r\n"},
+        {"RPOPLPUSH b c\r\n", "$1\r\nx\r\n", "RPOPLPUSH c d\r\n", "$1\r\nx\r\n"},
+        {"RPUSH e y\r\n", ":1\r\n", "LPOP e\r\n", "$1\r\ny\r\n"},
+    };
+    for (uint32_t node = 1; node <= 3; node++) {
+        struct box_client *first = replica_box_client(&box, node);
+        struct box_client *second = replica_box_client(&box, node);
+        for (size_t i = 0; i < COUNT_OF(cases); i++) {
+            box_client_send(&box, first, cases[i].first);
+            box_client_send(&box, second, cases[i].second);
+            cr_expect(box_client_expect(&box, first, cases[i].first_reply), "row %zu", i);
+            cr_expect(box_client_expect(&box, second, cases[i].second_reply), "row %zu", i);
+        }
+        cr_assert(logs(first, "FLUSHALL\r\n", "+OK\r\n"));
+        box_client_close(&box, first);
+        box_client_close(&box, second);
+    }
+}
+
+/* Otherwise clients that poll a queue would keep each other in the log. */
+Test(trials, a_pop_does_not_wait_for_another_pop, .init = begin, .fini = end) {
+    struct box_client *first = replica_box_client(&box, leader);
+    struct box_client *second = replica_box_client(&box, leader);
+    cr_assert(logs(first, "RPUSH a x\r\n", ":1\r\n"));
+    box.starved[1] = box.starved[2] = box.starved[3] = true;
+    box_client_send(&box, first, "LPOP a\r\n");
+    box_client_send(&box, second, "LPOP b\r\n");
+    cr_expect(box_client_expect(&box, second, "$-1\r\n"));
+    box_client_close(&box, first);
+    box_client_close(&box, second);
+}
+
 Test(trials, a_key_that_is_due_is_gone_before_its_tick, .init = begin, .fini = end) {
     static const char *const cases[][2] = {
         {"SET lock b NX\r\n", "+OK\r\n"},
@@ -347,19 +387,47 @@ Test(trials, a_message_does_not_overtake_a_change_of_subscriptions, .init = begi
         cr_expect_not(logs(publisher, "PUBLISH a 1\r\n", cases[i][1]), "%s", cases[i][0]);
     }
     box_client_close(&box, subscriber);
-    cr_expect(logs(publisher, "PUBLISH a 1\r\n", ":0\r\n"));
+    (void)logs(publisher, "PUBLISH a 1\r\n", ":0\r\n");
+    cr_expect_eq(direct_messages(), 2 * COUNT_OF(cases) + 1);
     box_client_close(&box, publisher);
 }
 
-Test(trials, a_message_does_not_wait_for_the_writes_of_other_clients, .init = begin, .fini = end) {
+Test(trials, a_message_waits_for_earlier_writes_without_the_log, .init = begin, .fini = end) {
     struct box_client *publisher = replica_box_client(&box, leader);
     struct box_client *writer = replica_box_client(&box, leader);
-    box_client_send(&box, writer, "SET k v\r\n");
-    box_client_send(&box, publisher, "PUBLISH a 1\r\n");
-    cr_expect_eq(writer->session->queue.count, 1);
-    cr_expect(bytes_equal(buffer_bytes(&publisher->session->output), BYTES(":0\r\n")));
+    for (int mode = REPLICA_READ_LEASE; mode <= REPLICA_READ_INDEX; mode++) {
+        box.replicas[leader]->config.read_mode = (enum replica_read_mode)mode;
+        uint64_t before = direct_messages();
+        box.starved[1] = box.starved[2] = box.starved[3] = true;
+        box_client_send(&box, writer, "SET k v\r\n");
+        box_client_send(&box, publisher, "PUBLISH a 1\r\nPUBLISH a 2\r\n");
+        replica_box_run(&box, 200L * MILLISECOND);
+        cr_expect_eq(direct_messages(), before);
+        memset(box.starved, 0, sizeof(box.starved));
+        cr_expect(box_client_expect(&box, publisher, ":0\r\n:0\r\n"));
+        cr_expect(box_client_expect(&box, writer, "+OK\r\n"));
+        cr_expect_eq(direct_messages(), before + 2);
+    }
     box_client_close(&box, publisher);
     box_client_close(&box, writer);
+}
+
+/* The DEL seems to change nothing, so it waits for a read index before it goes into the log. */
+Test(trials, a_message_follows_a_write_that_waits_for_a_read_index, .init = begin, .fini = end) {
+    uint32_t follower = leader % 3 + 1;
+    struct box_client *writer = replica_box_client(&box, leader);
+    struct box_client *deleter = replica_box_client(&box, follower);
+    struct box_client *publisher = replica_box_client(&box, follower);
+    box.starved[follower] = true;
+    cr_assert(logs(writer, "SET k v\r\n", "+OK\r\n"));
+    box_client_send(&box, deleter, "DEL k\r\n");
+    box_client_send(&box, publisher, "MULTI\r\nPUBLISH a 1\r\nEXISTS k\r\nEXEC\r\n");
+    replica_box_run(&box, 10L * MILLISECOND);
+    box.starved[follower] = false;
+    cr_expect(box_client_expect(&box, publisher, QUEUED_2 "*2\r\n:0\r\n:0\r\n"));
+    box_client_close(&box, writer);
+    box_client_close(&box, deleter);
+    box_client_close(&box, publisher);
 }
 
 /* The outbox keeps so many receivers as one list. */

@@ -157,3 +157,32 @@ Test(ordering, a_subscription_still_delays_after_older_ones_have_taken_effect) {
     box.is_cut[C] = false;
     EXPECT(next(writer), ":3");
 }
+
+Test(ordering, a_message_waits_for_an_earlier_write_to_another_shard) {
+    static const char *const messages[] = {"PUBLISH x m\r\n", "SPUBLISH c m\r\n"};
+    static const struct {
+        uint32_t group;
+        const char *write;
+    } cases[] = {{A, "SET a 1\r\n"}, {B, "SET b 1\r\n"}};
+    begin_with_clients(3);
+    for (size_t i = 0; i < COUNT_OF(cases) * COUNT_OF(messages); i++) {
+        bool *starved = box.groups[cases[i / 2].group].starved;
+        starved[1] = starved[2] = starved[3] = true;
+        send_text(writer, cases[i / 2].write);
+        send_text(reader, messages[i % 2]);
+        EXPECT(after(50 * MS, reader), "");
+        starved[1] = starved[2] = starved[3] = false;
+        EXPECT(next(reader), ":0");
+        EXPECT(next(writer), "+OK");
+    }
+}
+
+Test(ordering, a_write_to_a_shard_that_is_down_delays_messages_only_briefly) {
+    begin_with_clients(1);
+    box.is_cut[B] = true;
+    send_text(writer, "SET b 1\r\n");
+    send_text(reader, "SPUBLISH c m\r\n");
+    EXPECT(after(500 * MS, reader), ":0");
+    send_text(reader, "SPUBLISH c m\r\n");
+    EXPECT(after(20 * MS, reader), ":0");
+}

@@ -116,8 +116,10 @@ Test(memory, a_retry_is_not_refused_while_deleted_data_is_being_freed) {
            "-OOM command not allowed when used memory > 'maxmemory'. too-large");
 }
 
-Test(memory, requests_are_dropped_while_too_many_wait) {
-    target()->config.read_mode = REPLICA_READ_INDEX;
+/* Only the leader of several nodes has to wait for a read index. */
+Test(waiting_requests, are_dropped_while_too_many_wait, .fini = end_peer) {
+    begin(3);
+    open_origin(B);
     put_large((struct command_record){.client = 1}, "SISMEMBER b", 16 * MB);
     cr_assert_eq(deliver(REMOTE_READS), ERROR_NONE);
     put(1, "GET b");

@@ -312,31 +312,25 @@ Test(requests, a_gateway_that_has_seen_more_than_the_log_has_loses_its_origin) {
 }
 
 /* Another leader may have opened that origin, and sent those results. */
-Test(origins, a_leader_without_a_lease_does_not_declare_an_origin_lost) {
+Test(origins, only_a_confirmed_leader_declares_an_origin_lost) {
     begin(3);
     open_origin(B);
     struct replica_box *group = &box.groups[B];
     uint32_t leader = shard_box_leader(&box, B);
     for (uint32_t node = 1; node <= 3; node++)
         group->cut[node] = node != leader;
-    put(1, "INCR b");
-    EXPECT(exchange(REMOTE_BATCH), "");
-    AWAIT(!raft_has_lease(target()->raft, group->now_us));
-
     uint32_t answers = peer.answers;
     peer.request.origin += 1000;
     EXPECT(exchange(REMOTE_HELLO), "");
-    cr_expect_eq(peer.answers, answers);
     peer.request.origin -= 1000;
-    peer.request.received = replica_applied_index(target()) + 1;
+    peer.request.received = replica_applied_index(target()) + 1000;
     EXPECT(exchange(REMOTE_HELLO), "");
-    cr_expect_eq(peer.status.origin, peer.request.origin);
-    cr_expect_not(peer.status.flags & STATUS_LOST);
+    cr_expect_eq(peer.answers, answers);
+    cr_assert(raft_has_lease(target()->raft, group->now_us), "which does not suffice");
 
     memset(group->cut, 0, sizeof(group->cut));
-    AWAIT(replica_applied_index(group->replicas[leader]) >= peer.request.received);
-    cr_expect_eq(replica_gateway_figures(group->replicas[leader]).result_bytes, 0);
-    EXPECT(call(B, "INCRBY", "b", "1"), ":2");
+    AWAIT(peer.answers == answers + 2);
+    cr_expect(peer.status.flags & STATUS_LOST);
 }
 
 Test(requests, a_batch_is_not_logged_behind_the_entry_that_closes_its_origin) {
@@ -396,6 +390,7 @@ Test(origins, a_member_is_served_outside_cluster_mode) {
     struct buffer message = {0};
     remote_request_put(&(struct remote_request){.type = REMOTE_READS}, &message);
     buffer_append_bytes(&message, buffer_bytes(&peer.records));
+    target()->config.read_mode = REPLICA_READ_LEASE; /* so that it answers at once */
     cr_assert(remote_receive_request(target(), &self, buffer_bytes(&message)));
     struct replica_packet *answer = remote_next_loopback(target());
     show_results(bytes_slice(buffer_bytes(&answer->head), 2 + 3 * sizeof(uint64_t), SIZE_MAX));

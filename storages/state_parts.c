@@ -12,6 +12,7 @@
 #include "storages/core/cluster/staged_keys.h"
 #include "storages/core/effects/effects.h"
 #include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/loans.h"
 #include "storages/core/keyspace/settings_table.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
@@ -397,6 +398,29 @@ static const struct state_part waiters_part = {.name = RDB_AUX_WAITERS,
                                                .load = load_waiters,
                                                .clear = clear_waiters};
 
+static void save_loans(const struct storages *storages, struct part_writer *writer) {
+    writer->has_more = loans_save(storages->loans, writer->cursor, &writer->value, PIECE_BYTES);
+}
+
+static bool load_loans(struct storages *storages, struct aux_field field) {
+    return waiters_load_loans(storages->waiters, field.value);
+}
+
+static uint64_t digest_loans(const struct storages *storages, uint64_t digest) {
+    return loans_digest(storages->loans, digest);
+}
+
+static void clear_loans(struct storages *storages) {
+    loans_destroy(storages->loans);
+}
+
+static const struct state_part loans_part = {.name = RDB_AUX_LOANS,
+                                             .cursor_size = sizeof(struct loans_walk),
+                                             .save = save_loans,
+                                             .load = load_loans,
+                                             .digest = digest_loans,
+                                             .clear = clear_loans};
+
 static void save_emitter(const struct storages *storages, struct part_writer *writer) {
     writer->has_more = emitter_save(storages->emitter, writer->cursor, &writer->value, PIECE_BYTES);
 }
@@ -702,6 +726,7 @@ static const struct state_part *const file_order[] = {
     &renamed_part,
     &restore_part,
     &incomplete_part,
+    &loans_part,
 };
 
 static const struct state_part *const digest_order[] = {
@@ -725,6 +750,7 @@ static const struct state_part *const digest_order[] = {
     &edits_part,
     &kills_part,
     &restore_part,
+    &loans_part,
 };
 /* clang-format on */
 

@@ -15,6 +15,7 @@
 #include "src/replica/source/source_apply.h"
 #include "src/replica/state/request_record.h"
 #include "storages/core/command/restrictions.h"
+#include "storages/core/keyspace/loans.h"
 #include "storages/generic/intake.h"
 #include "storages/snapshot/view.h"
 
@@ -53,7 +54,10 @@ void replica_apply_entry(struct replica *replica, const char *image) {
     view_finish_head(replica->storages);
     uint64_t changing_before = replica->statistics.commands_changing;
     uint64_t began_us = replica_work_clock_us(replica);
+    apply_set_proposer(replica, PROPOSER_NONE);
     apply_entry(replica, image);
+    if (UNLIKELY(loans_are_recalled(storages_loans(replica->storages))))
+        storages_unit_end(replica->storages);
     uint64_t elapsed_us = replica_work_clock_us(replica) - began_us;
 
     mark_completed(replica, replica->statistics.commands_changing != changing_before);
@@ -257,8 +261,9 @@ static void apply_unit(struct apply *apply, const struct command_record *record)
         return;
     }
     if (record->id == RECORD_CLIENT_GONE) {
-        storages_remove_client(replica->storages, apply->header.origin, record->client);
-        apply_deliver(apply);
+        apply_client_gone(apply, record);
+    } else if (UNLIKELY(command_record_ends_loan(record))) {
+        apply_end_loan(apply, record, &reply);
     } else if (record->id != RECORD_CANCELLED && !is_skipped) {
         replica_mark_running(replica, apply->ordinal + 1);
         bool has_replied = run_command(apply, record, command, session, &reply, false);
@@ -360,8 +365,8 @@ static bool run_command(struct apply *apply, const struct command_record *record
     }
     complete_call(apply, record, &call);
     struct buffer undo = {0};
-    if (UNLIKELY(command->blocks_on != 0) && !apply_prepare_blocking(apply, session, &call, &undo))
-        return true;
+    bool is_guarded = UNLIKELY(apply_guards_pop(apply, command));
+    if (is_guarded && !apply_prepare_blocking(apply, record, session, &call, &undo)) return true;
     if (session != NULL && apply->began_ns == 0) apply->began_ns = observe_begin(replica);
     struct script_observer observer;
     if (UNLIKELY((command->flags & COMMAND_SCRIPTED) != 0)) {
@@ -398,7 +403,7 @@ static bool run_command(struct apply *apply, const struct command_record *record
     count_command(replica, command, &call, digest_before);
     if (session != NULL) replica->statistics.error_replies += call.caught;
     if (!in_transaction) apply_deliver(apply);
-    if (UNLIKELY(command->blocks_on != 0)) apply_finish_blocking(apply, &call, record, &undo);
+    if (is_guarded) apply_finish_blocking(apply, &call, record, &undo);
     if (session == NULL) {
         apply->began_ns = 0;
         return true;

@@ -81,6 +81,7 @@ replica_sources = files(
   'remote/transport.c',
   'remote/units.c',
   'remote/waiting.c',
+  'remote/withholding.c',
   'replay.c',
   'replica.c',
   'search/background.c',

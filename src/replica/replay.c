@@ -8,6 +8,8 @@
 #include "src/replica/node_internal.h"
 #include "src/replica/source/source_apply.h"
 #include "storages/core/effects/effects.h"
+#include "storages/core/keyspace/loans.h"
+#include "storages/core/keyspace/waiters.h"
 #include "storages/core/scripts/scripts.h"
 #include "storages/shards/shard_recovery.h"
 
@@ -67,6 +69,14 @@ struct storages *replay_storages(const struct replay *replay) {
     return replay->replica->storages;
 }
 
+void replay_return_loans(struct replay *replay) {
+    struct replica *replica = replay->replica;
+    if (loans_count(storages_loans(replica->storages)) == 0) return;
+    for (uint32_t i = 0; i < replica->origins.count; i++)
+        waiters_remove_origin(storages_waiters(replica->storages), replica->origins.at[i].id);
+    storages_unit_end(replica->storages);
+}
+
 void replay_destroy(struct replay *replay) {
     if (replay == NULL) return;
     replica_destroy(replay->replica);
@@ -95,6 +105,7 @@ struct storages *replay_recover(struct replay *replay, struct snapshot_head *hea
     struct shard_apply apply = {.storages = storages, .registry = replica->config.registry};
     struct shard_id shard;
     memcpy(&shard, head->cluster, sizeof(shard));
+    replay_return_loans(replay);
     /* Removes the subscriptions and blocked clients of all old nodes and of all gateways. */
     while (replica->origins.count > 0) {
         uint64_t id = replica->origins.at[0].id;

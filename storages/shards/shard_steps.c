@@ -3,6 +3,7 @@
 
 #include "storages/core/cluster/shard_planted.h"
 #include "storages/core/cluster/staged_keys.h"
+#include "storages/core/keyspace/loans.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/whole_databases.h"
@@ -146,7 +147,9 @@ void shard_step_give(const struct shard_apply *apply, struct wire *wire) {
     if (step->phase != STEP_FROZEN) return;
     if (fails_for_databases(storages, shards_find_job(storages->shards, step->job), step->range))
         return;
-    if (changes != step->changes)
+    bool has_loans = loans_touch_frozen(storages) &&
+                     !INJECTED(storages->planted_shards, SHARD_PLANTED_GIVE_UNSETTLED);
+    if (changes != step->changes || has_loans)
         shards_abort_step(storages, BYTES("keys changed while they were copied"));
     else if (storages->pause.mode != PAUSE_NONE)
         shards_abort_step(storages, BYTES("clients are paused"));

@@ -25,6 +25,7 @@ void live_load_begin(struct storages *storages, int64_t now_ms) {
         .now_ms = now_ms,
         .level = storages->level,
         .has_absolute_expiry = true,
+        .omits_loans = storages->restore.phase != RESTORE_LOADING,
         .is_relaxed = storages->settings.rdb_version_is_relaxed != 0,
     });
     storages->destroy_source_reader = rdb_reader_destroy;

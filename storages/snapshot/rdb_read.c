@@ -10,6 +10,7 @@
 #include "base/number.h"
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/keyspace/key_usage.h"
+#include "storages/core/keyspace/loans.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/rdb/rdb_codec.h"
@@ -79,6 +80,7 @@ struct rdb_reader {
     struct buffer name; /* of an AUX field */
     struct rdb_module_record module;
     struct index_record indexes;
+    struct loans *loans;  /* RDB_IMPORT: those of the file, or NULL */
     bool has_own_indexes; /* they came from our AUX field, of which Redis's record is a copy */
 
     struct buffer pairs, pair_offsets; /* struct stored_pair with bytes; uint64_t */
@@ -274,7 +276,9 @@ static enum rdb_progress put_item(struct rdb_reader *reader, struct item *item) 
     }
     if (reader->has_deadline)
         item_set_deadline(item, (struct deadline){deadline_as_kept(reader), reader->is_date});
-    if (reader->options.visit != NULL) {
+    /* A key that may get lent elements back is visited at the end. */
+    if (reader->options.visit != NULL &&
+        (reader->loans == NULL || !loans_name_key(reader->loans, item_key_span(item)))) {
         reader->options.visit(reader->options.context, reader->db, item);
         keyspace_release(reader->storages, item);
         return next_key(reader);
@@ -668,6 +672,13 @@ static void note_missing_slots(struct rdb_reader *reader, struct bytes value) {
     shard_state_destroy(state);
 }
 
+static enum rdb_progress take_loans(struct rdb_reader *reader, struct bytes value) {
+    if (reader->loans == NULL) reader->loans = loans_create(reader->storages->hash_seed);
+    return !reader->data_has_begun && loans_load(reader->loans, value)
+               ? RDB_GO_ON
+               : malformed(reader, "a Hamok AUX field is corrupt");
+}
+
 static enum rdb_progress state_aux_value(struct rdb_reader *reader) {
     struct bytes value;
     enum rdb_progress progress = rdb_read_string(&reader->input, &value);
@@ -687,6 +698,9 @@ static enum rdb_progress state_aux_value(struct rdb_reader *reader) {
     is_imported |= reader->options.keeps_shards && bytes_equal(name, BYTES(RDB_AUX_SHARDS));
     if (reader->options.mode == RDB_LITERAL || is_imported)
         return take_our_field(reader, name, value);
+    if (reader->loader.source.level >= LEVEL_OF_LOANS && !reader->options.omits_loans &&
+        bytes_equal(name, BYTES(RDB_AUX_LOANS)))
+        return take_loans(reader, value);
     if (reader->loader.source.level >= LEVEL_OF_RESTORE &&
         bytes_equal(name, BYTES(RDB_AUX_INCOMPLETE)))
         return malformed(reader, "this snapshot has no data, because a restore or a full sync had "
@@ -793,6 +807,19 @@ static enum rdb_progress state_behind(struct rdb_reader *reader) {
     return malformed(reader, "unexpected data after the end of the file");
 }
 
+static void import_loans(struct rdb_reader *reader) {
+    const struct rdb_read_options *options = &reader->options;
+    struct storages *storages = reader->storages;
+    loans_import(reader->loans, storages, options->now_ms, options->has_absolute_expiry);
+    reader->statistics.keys = 0;
+    for (unsigned db = 0; db < storages_database_count(storages); db++) {
+        const struct table *table = storages->databases[db].table;
+        if (options->visit == NULL) reader->statistics.keys += table_size(table);
+        for (uint32_t i = 0; options->visit != NULL && i < table_size(table); i++)
+            options->visit(options->context, (uint8_t)db, table_at(table, i));
+    }
+}
+
 static enum rdb_progress state_sum(struct rdb_reader *reader) {
     struct rdb_look look = rdb_look_ahead(&reader->input);
     uint64_t sum =
@@ -809,6 +836,7 @@ static enum rdb_progress state_sum(struct rdb_reader *reader) {
         enum rdb_progress progress = check_digest(reader);
         if (progress != RDB_GO_ON) return progress;
     }
+    if (reader->loans != NULL) import_loans(reader);
     if (schemas_count(reader->storages) > 0) reader->statistics.modules |= MODULE_SEARCH;
     reader->complete = true;
     reader->state = state_behind;
@@ -977,6 +1005,7 @@ void rdb_reader_destroy(struct rdb_reader *reader) {
     }
     rdb_loader_clear(&reader->loader);
     index_record_clear(&reader->indexes);
+    loans_destroy(reader->loans);
     rdb_input_clear(&reader->input);
     struct buffer *buffers[] = {&reader->carry, &reader->key, &reader->name, &reader->pairs,
                                 &reader->pair_offsets};

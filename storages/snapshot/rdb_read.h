@@ -43,6 +43,9 @@ struct rdb_read_options {
      * newest), and whether expiry times stay absolute. */
     uint32_t level;
     bool has_absolute_expiry;
+    /* RDB_IMPORT: lent elements (loans.h) are left out, because a replication stream follows that
+     * has their return. Otherwise they are imported into their keys. */
+    bool omits_loans;
     bool is_relaxed; /* RDB_IMPORT: see struct rdb_source */
     /* RDB_IMPORT, optional: is lent each key in turn, and the storages keep none. */
     void (*visit)(void *context, uint8_t db, const struct item *item);

@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "storages/core/cluster/slot_rules.h"
 #include "storages/core/effects/effects.h"
+#include "storages/core/keyspace/loans.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/generic/enabled_modules.h"
@@ -153,6 +154,9 @@ static const char *hand_over(const struct command_call *call) {
     if (!effects->is_on || !bytes_equal(call->args[4], bytes_of_text(effects->id)) ||
         offset != effects->offset)
         return "ERR the replication stream is not at this ID and offset";
+    /* Their return would not reach the new master. */
+    if (loans_count(storages->loans) > 0)
+        return "ERR a popped element has not reached its client yet";
     source_hand_over(storages, &handover);
     return NULL;
 }

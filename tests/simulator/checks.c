@@ -499,6 +499,7 @@ void checks_node(struct world *world, struct node *node) {
     check_committed(world, node);
     check_digest(world, node);
     hanging_check(world, node);
+    jobs_note_proposals(world, node);
     if (world->memory != NULL) node_memory_check(world, node);
     if (world->witnesses.is_used) witness_checks_node(world, node);
     if (world->coordinator != NULL) ownership_check(world, node);

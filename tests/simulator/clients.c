@@ -488,6 +488,14 @@ static void lose_connection(struct world *world, uint32_t index, bool by_client)
     if (client->is_guest) granting_client_lost(world, index);
 }
 
+const struct session *clients_session_of_job(const struct world *world, uint32_t index,
+                                             uint64_t due) {
+    struct client *client = &world->clients->at[index];
+    if (client->waiting_count == 0 || client->connection == NULL) return NULL;
+    const struct waiting *last = waiting_at(client, client->waiting_count - 1);
+    return last->what == WAITING_JOB && last->operation == due ? client->connection->session : NULL;
+}
+
 /* What comes for it after all tells what it has taken. */
 static void leave_jobs(struct world *world, struct client *client) {
     if (client->waiting_count == 0) return;
@@ -544,8 +552,7 @@ uint32_t clients_node_of_worker(struct world *world) {
 
 /* --- asking --------------------------------------------------------------------------------- */
 
-/* Once any node has applied a level, every later command runs at that level or above. */
-static bool has_reached_level(const struct world *world, uint32_t level) {
+bool clients_have_reached_level(const struct world *world, uint32_t level) {
     for (uint32_t id = 1; id <= world->node_count; id++) {
         struct replica *replica = world->nodes[id].replica;
         if (replica != NULL && storages_level(replica_storages(replica)) >= level) return true;
@@ -558,7 +565,8 @@ static struct history_command choose_command(struct world *world, uint32_t objec
     struct object_use *use = &clients->objects[object];
     reads |= use->pushes >= PUSHES_PER_OBJECT;
     uint32_t flavours = use->flavours;
-    if (!has_reached_level(world, LEVEL_OF_REDIS_8)) flavours = flavours_of_redis_7(flavours);
+    if (!clients_have_reached_level(world, LEVEL_OF_REDIS_8))
+        flavours = flavours_of_redis_7(flavours);
     struct history_command command =
         flavours_command(&world->random, flavours, reads, &clients->next_token);
     use->pushes += flavours_call_pushes(command.call);
@@ -811,7 +819,7 @@ static void work_as_guest(struct world *world, struct client *client, struct buf
 
 /* At earlier levels a pause can reorder the batches of a node. */
 static bool wants_pause(struct world *world) {
-    return has_reached_level(world, LEVEL_OF_PAUSE_ORDER) && pausing_is_wanted(world);
+    return clients_have_reached_level(world, LEVEL_OF_PAUSE_ORDER) && pausing_is_wanted(world);
 }
 
 /* A transaction that only reads goes through the log, but CLIENT PAUSE WRITE lets it pass. */

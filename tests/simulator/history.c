@@ -319,8 +319,8 @@ static enum history_verdict seek(struct search *search, uint64_t configurations_
     return HISTORY_LINEARIZABLE;
 }
 
-enum history_verdict history_check(const struct history_operation *operations, uint32_t count,
-                                   uint64_t configurations_max, uint64_t *configurations) {
+static enum history_verdict check(const struct history_operation *operations, uint32_t count,
+                                  uint64_t configurations_max, uint64_t *configurations) {
     CHECK(count <= HISTORY_OPERATIONS_MAX);
     struct search *search = memory_allocate_zeroed(sizeof(*search));
     search->operations = operations;
@@ -332,5 +332,34 @@ enum history_verdict history_check(const struct history_operation *operations, u
     *configurations = search->seen_count;
     memory_release(search->seen);
     memory_release(search);
+    return verdict;
+}
+
+static bool may_be_put_back(const struct history_operation *operation) {
+    enum history_call call = operation->commands[0].call;
+    return operation->returned == HISTORY_UNKNOWN && operation->count == 1 &&
+           (call == HISTORY_LPOP || call == HISTORY_RPOP || call == HISTORY_DONE ||
+            call == HISTORY_SPOP || call == HISTORY_ZPOPMIN || call == HISTORY_ZPOPMAX);
+}
+
+/* Elements are seldom put back, so the larger search is only the second one. */
+enum history_verdict history_check(const struct history_operation *operations, uint32_t count,
+                                   uint64_t configurations_max, uint64_t *configurations) {
+    enum history_verdict verdict = check(operations, count, configurations_max, configurations);
+    if (verdict != HISTORY_VIOLATED) return verdict;
+    struct history_operation *all = memory_allocate(HISTORY_OPERATIONS_MAX * sizeof(*all));
+    memcpy(all, operations, count * sizeof(*all));
+    uint32_t added = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (added == MODEL_POPPED_MAX || count + added == HISTORY_OPERATIONS_MAX) break;
+        if (!may_be_put_back(&all[i])) continue;
+        all[i].commands[0].place = (uint8_t)(added + 1);
+        struct history_operation *back = &all[count + added++];
+        *back = all[i];
+        back->connection = UINT32_MAX - added;
+        back->commands[0].puts_back = true;
+    }
+    if (added > 0) verdict = check(all, count + added, configurations_max, configurations);
+    memory_release(all);
     return verdict;
 }

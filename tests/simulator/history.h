@@ -9,7 +9,8 @@
  * An operation has returned with results, or its outcome is unknown: then it took effect at some
  * later moment, or never (also where one behind it did: its refusal may be what nobody heard).
  * Those that certainly were not executed do not stand in a history at all: their effects would be
- * what nobody explains.
+ * what nobody explains. A pop of unknown outcome may also be undone at any later moment, because a
+ * node puts an element back if its client has left during an election.
  *
  * Moments are any numbers that grow with time, all different. */
 #pragma once
@@ -144,6 +145,10 @@ struct history_command {
     uint32_t member; /* below HISTORY_MEMBER_COUNT */
     uint32_t span_ms;
     int64_t expected; /* the token of a comparison */
+    /* Only history.c sets these. A pop keeps its element in this place of the model, from 1 on, or
+     * puts the one there back instead of popping. */
+    uint8_t place;
+    bool puts_back;
 };
 
 enum {

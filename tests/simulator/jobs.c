@@ -1,14 +1,19 @@
 /* jobs.c: tokens that are pushed once each, to two lists and a sorted set, and clients that wait
  * for them. Each is taken once. One may be missing only where nobody could know better: its taker
  * was lost together with its node, or with what that node knew of it. Who leaves by himself takes
- * nothing along: what reaches him afterwards is read all the same, and counts as taken. */
+ * nothing along: what reaches him afterwards is read all the same, and counts as taken.
+ *
+ * An element leaves a queue for good only through a record that the client's own node proposed
+ * while the client was connected. So a taker gets no token, and excuses none, if it was blocked,
+ * and its node had proposed nothing since that could take one. */
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/gateway/gateway_internal.h"
 #include "storages/core/keyspace/storages.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/memory/memory.h"
+#include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/standalone_errors.h"
 #include "tests/simulator/world.h"
 
@@ -37,12 +42,16 @@ enum fate {
 struct job {
     uint32_t node; /* place_of() */
     uint8_t fate;
-    bool was_unheard;      /* its node, when the slot moved */
-    bool is_standalone;    /* its client */
-    bool takes, passes;    /* passes: what is pushed is gone when the unit ends */
-    uint32_t first, count; /* of the tokens that are pushed; of a taker: how many at most */
-    int64_t timeout_ms;    /* 0: none */
-    uint64_t log_ms;       /* when it was asked for */
+    bool was_unheard;   /* its node, when the slot moved */
+    bool is_standalone; /* its client */
+    bool borrows;       /* every group had reached LEVEL_OF_LOANS when it was asked for */
+    bool is_protected;  /* no record of its node can have taken anything for it */
+    uint32_t client;
+    uint64_t session, nonce; /* its id, and that of its node's proposer, once it was protected */
+    bool takes, passes;      /* passes: what is pushed is gone when the unit ends */
+    uint32_t first, count;   /* of the tokens that are pushed; of a taker: how many at most */
+    int64_t timeout_ms;      /* 0: none */
+    uint64_t log_ms;         /* when it was asked for */
 };
 
 struct token {
@@ -69,6 +78,7 @@ struct jobs {
     uint32_t per_mille;
     struct job *at;
     uint64_t count, capacity;
+    uint64_t first_watched; /* no earlier job can change its `is_protected` */
     struct token *tokens;
     uint32_t token_count, token_capacity;
     struct farewell *farewells;
@@ -139,6 +149,13 @@ static struct slot_time time_of(const struct world *world, bool is_standalone) {
     return ownership_slot_time(world, key_slot(BYTES(JOBS_HASH_TAG)));
 }
 
+static bool all_groups_lend(const struct world *world) {
+    const struct coordinator *coordinator = world->coordinator;
+    for (uint32_t i = 0; coordinator != NULL && i < coordinator->group_count; i++)
+        if (!clients_have_reached_level(&coordinator->groups[i], LEVEL_OF_LOANS)) return false;
+    return clients_have_reached_level(world, LEVEL_OF_LOANS);
+}
+
 static struct job *open_job(struct world *world, uint32_t client) {
     struct jobs *jobs = world->jobs;
     if (jobs->count == jobs->capacity) {
@@ -148,6 +165,8 @@ static struct job *open_job(struct world *world, uint32_t client) {
     bool is_standalone = standalone_has_client(world, client);
     jobs->at[jobs->count] = (struct job){.node = place_of(world, clients_node_of(world, client)),
                                          .is_standalone = is_standalone,
+                                         .borrows = all_groups_lend(world),
+                                         .client = client,
                                          .log_ms = time_of(world, is_standalone).low_ms};
     world->result->figures.operations++;
     return &jobs->at[jobs->count++];
@@ -274,6 +293,8 @@ static bool take_taken(struct world *world, const struct job *job,
         return job->timeout_ms > 0 && !is_early;
     }
     uint32_t count = note_tokens(world, value, job->count > 0);
+    if (job->count > 0 && job->is_protected)
+        world_violation(world, "a client gets a token that no record of its own node has taken");
     world->result->figures.jobs_taken += job->count > 0;
     return job->count == 0 ? count == 1 : count >= 1 && count <= job->count;
 }
@@ -402,6 +423,62 @@ void jobs_tend(struct world *world, const struct node *node) {
     if (rests) settle_those_who_left(world, node->id, FATE_NOTICED, FATE_SETTLED);
 }
 
+/* --- what a node has proposed ----------------------------------------------------------------- */
+
+static bool batch_may_take(const struct batch *batch) {
+    if (batch == NULL) return false;
+    struct bytes body = batch_body(batch);
+    if (batch->lacks_groups || memmem(body.data, body.size, "jobs", strlen("jobs")) != NULL ||
+        memmem(body.data, body.size, RANKED, strlen(RANKED)) != NULL)
+        return true;
+    for (struct command_record record; command_record_take(&body, &record);)
+        if (record.id == RECORD_TAKE) return true;
+    return false;
+}
+
+/* A sole voter may propose and apply a record in one effect. */
+static bool node_may_take(const struct node *node) {
+    const struct gateway *gateway = node->replica->gateway;
+    if (gateway != NULL && gateway->served.size > 0) return true; /* It has just done so. */
+    const struct proposer *proposer = &node->replica->proposer;
+    for (const struct batch *batch = proposer->oldest; batch != NULL; batch = batch->next)
+        if (batch_may_take(batch)) return true;
+    return batch_may_take(proposer->open) || batch_may_take(proposer->postponed) ||
+           !standalone_gateway_rests(node) || raft_members(replica_raft(node->replica))->count == 1;
+}
+
+static bool is_watched(const struct job *job) {
+    if (!job->takes || !job->borrows) return false;
+    return job->fate == FATE_OPEN || (job->is_protected && job->session != 0 &&
+                                      job->fate != FATE_ANSWERED && job->fate != FATE_SETTLED);
+}
+
+void jobs_note_proposals(struct world *world, const struct node *node) {
+    struct jobs *jobs = world->jobs;
+    while (jobs->first_watched < jobs->count && !is_watched(&jobs->at[jobs->first_watched]))
+        jobs->first_watched++;
+    int may_take = -1; /* not known yet */
+    for (uint64_t i = jobs->first_watched; i < jobs->count; i++) {
+        struct job *job = &jobs->at[i];
+        if (job->node != place_of(world, node->id) || !is_watched(job)) continue;
+        const struct replica *replica = node->replica;
+        if (job->fate == FATE_UNKNOWN && (replica->proposer.nonce != job->nonce ||
+                                          replica_find_session(replica, job->session) == NULL)) {
+            job->session = 0;
+            continue;
+        }
+        if (may_take < 0) may_take = node_may_take(node);
+        const struct session *session = clients_session_of_job(world, job->client, i * REPLIES_MAX);
+        if (may_take) {
+            job->is_protected = false;
+        } else if (session != NULL && session_waits_for_keys(session)) {
+            job->is_protected = true;
+            job->session = session->id;
+            job->nonce = replica->proposer.nonce;
+        }
+    }
+}
+
 /* --- the verdict ---------------------------------------------------------------------------- */
 
 static void find_tokens(struct world *world, const char *words) {
@@ -423,7 +500,7 @@ void jobs_judge(struct world *world) {
         const struct job *job = &jobs->at[i];
         bool may_lose =
             job->fate == FATE_UNKNOWN || (job->was_unheard && job->fate != FATE_ANSWERED);
-        if (job->takes && may_lose) excused += job->count;
+        if (job->takes && may_lose && !job->is_protected) excused += job->count;
     }
     for (uint32_t i = 0; i < jobs->token_count; i++) {
         const struct token *token = &jobs->tokens[i];
@@ -438,7 +515,7 @@ void jobs_judge(struct world *world) {
     world->result->figures.jobs_lost += missing;
     if (missing <= excused || (world->memory != NULL && filling_evicts_any_key(world))) return;
     world_violation(world,
-                    "%u tokens are missing, and at most %u can be with clients that were "
-                    "lost together with their nodes",
+                    "%u tokens are missing, and at most %u can be with lost clients whose "
+                    "nodes had proposed to take them",
                     missing, excused);
 }

@@ -569,6 +569,31 @@ static struct history_result run_command(struct run *run, const struct history_c
     return run_record(run->model, command);
 }
 
+static struct history_result pop_and_keep(struct run *run, const struct history_command *command) {
+    struct model *model = run->model;
+    struct model_scores scores = model->z;
+    uint32_t set = model->s;
+    struct history_result result = run_command(run, command);
+    if (result.null) return result;
+    uint32_t members = (set ^ model->s) | (scores.present ^ model->z.present);
+    uint8_t member = members == 0 ? 0 : (uint8_t)__builtin_ctz(members);
+    int64_t value = members == 0 ? (int64_t)result.value : scores.at[member];
+    model->popped[command->place - 1] = (struct model_popped){true, member, (int32_t)value};
+    return result;
+}
+
+static void put_back(struct model *model, const struct history_command *command) {
+    struct model_popped popped = model->popped[command->place - 1];
+    model->popped[command->place - 1] = (struct model_popped){0};
+    if (command->call == HISTORY_SPOP)
+        model->s |= 1u << popped.member;
+    else if (command->call < HISTORY_ZADD)
+        (void)push(command->call == HISTORY_DONE ? &model->m : &model->l,
+                   command->call == HISTORY_LPOP, popped.value);
+    else if ((model->z.present >> popped.member & 1) == 0)
+        (void)put(&model->z, popped.member, popped.value);
+}
+
 static bool results_equal(struct history_result a, struct history_result b) {
     return a.null == b.null && (a.null || a.value == b.value);
 }
@@ -576,7 +601,13 @@ static bool results_equal(struct history_result a, struct history_result b) {
 static enum model_fit run_all(struct run *run, const struct history_operation *operation) {
     for (uint32_t i = 0; i < operation->count; i++) {
         const struct history_command *command = &operation->commands[i];
-        struct history_result result = run_command(run, command);
+        if (command->puts_back) {
+            if (!run->model->popped[command->place - 1].is_present) return MODEL_DIFFERS;
+            put_back(run->model, command);
+            continue;
+        }
+        struct history_result result =
+            command->place != 0 ? pop_and_keep(run, command) : run_command(run, command);
         if (run->known && !results_equal(result, command->result)) return MODEL_DIFFERS;
     }
     return run->choice == 0 ? MODEL_FITS : MODEL_DIFFERS;
@@ -657,5 +688,11 @@ uint64_t model_hash(const struct model *model) {
     hash = hash_chain(hash, (uint64_t)model->s << 32 | model->t);
     hash = hash_scores(hash_scores(hash, &model->h), &model->z);
     hash = hash_list(hash_list(hash, &model->l), &model->m);
+    for (uint32_t i = 0; i < MODEL_POPPED_MAX; i++) {
+        const struct model_popped *popped = &model->popped[i];
+        if (popped->is_present)
+            hash =
+                hash_chain(hash, (uint64_t)(uint32_t)popped->value << 16 | i << 8 | popped->member);
+    }
     return hash_timed(hash_timed(hash, &model->x), &model->y);
 }

@@ -33,7 +33,16 @@ struct model_timed {
     uint64_t text, low_ms, high_ms, span_ms;
 };
 
+/* What a pop of unknown outcome has removed. */
+enum { MODEL_POPPED_MAX = 16 };
+struct model_popped {
+    bool is_present;
+    uint8_t member;
+    int32_t value; /* a token or a score */
+};
+
 struct model {
+    struct model_popped popped[MODEL_POPPED_MAX];
     struct model_record r, q;
     bool has_counter;
     int64_t counter;

@@ -65,6 +65,7 @@ const struct planted_bug planted_bugs[] = {
     {"serve-in-unit", "Redis's MULTI", IN_REPLICA(SERVE_IN_UNIT), .seeds_max = 60},
     {"own-time-out", "rule 3", IN_REPLICA(OWN_TIME_OUT), .seeds_max = 60},
     {"forget-undo", "go-redis 697", IN_REPLICA(FORGET_UNDO), .seeds_max = 400},
+    {"serve-without-loan", "rule 28", IN_REPLICA(NO_LOANS), .seeds_max = 60},
     {"undo-twice", "rule 17", IN_REPLICA(UNDO_TWICE), .seeds_max = 90},
     {"parse-on", "order of replies", IN_REPLICA(PARSE_ON), .seeds_max = 60},
     {"never-wake", "design 9", IN_REPLICA(NEVER_WAKE), .seeds_max = 400},

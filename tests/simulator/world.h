@@ -752,6 +752,11 @@ void clients_output(struct world *world, struct session *session);
 bool clients_caches(const struct world *world, uint32_t client);
 bool clients_follows_events(const struct world *world, uint32_t client);
 uint32_t clients_node_of(const struct world *world, uint32_t client);
+/* The client's session, if this job is the last thing that the client has sent; otherwise NULL. */
+const struct session *clients_session_of_job(const struct world *world, uint32_t client,
+                                             uint64_t due);
+/* Once any node has applied a level, every later command runs at that level or above. */
+bool clients_have_reached_level(const struct world *world, uint32_t level);
 bool clients_only_reads(const struct world *world,
                         uint32_t client); /* and does not wait for replies */
 bool clients_may_be_standalone(const struct world *world, uint32_t client); /* by its role */
@@ -836,7 +841,8 @@ void jobs_node_forgets(struct world *world, uint32_t node);
 /* The jobs' slot has moved without this node, so it cannot give back what its clients leave. */
 void jobs_node_was_unheard(struct world *world, uint32_t node);
 #define JOBS_HASH_TAG "{jobs}" /* of all their keys, with several shards */
-void jobs_tend(struct world *world, const struct node *node); /* at a turn's end */
+void jobs_note_proposals(struct world *world, const struct node *node); /* after each effect */
+void jobs_tend(struct world *world, const struct node *node);           /* at a turn's end */
 void jobs_judge(struct world *world);
 
 /* streams.c: a stream, its group of consumers, and who follows it; each request has one reply */

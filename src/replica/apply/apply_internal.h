@@ -8,6 +8,7 @@
 #include "src/replica/session/run.h"
 #include "src/replica/shards/shards_internal.h"
 #include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/loans.h"
 
 /* A transaction is a group of records: EXEC, an optional guard, and one record for each command. */
 struct apply_transaction {
@@ -55,6 +56,8 @@ struct apply {
     /* blocking.c */
     uint64_t blocked_client; /* the last one that a command of this batch has blocked, or 0 */
     struct buffer undos;     /* of the elements that no client got */
+    bool guards_all_pops;    /* also those that do not block */
+    struct deadline expiry;  /* of the key of a gateway's pop */
 
     /* The current record. */
     struct bytes rest; /* the entry's body, from this record on */
@@ -107,6 +110,8 @@ struct reply apply_remote_reply(const struct apply *apply, uint8_t protocol);
 void apply_remote_end_read(struct apply *apply, struct reply *reply, size_t mark);
 /* The gateway adds the reply of a node-local command at this point. */
 void apply_remote_cut_reply(struct apply *apply);
+/* The pop whose reply is next has made a loan with this note. */
+void apply_remote_keep_loan(struct apply *apply, struct bytes note);
 /* Changes `undo`. */
 void apply_remote_keep_undo(struct apply *apply, uint8_t db, struct buffer *undo);
 
@@ -130,9 +135,18 @@ void apply_note_refusal(struct apply *apply, enum run_check refusal,
                         struct session *session);
 
 /* --- blocking.c ------------------------------------------------------------------------------- */
-/* Lets a blocking command record in `undo` what it pops, if its client may never get the reply.
- * Returns false if the command must not run. */
-bool apply_prepare_blocking(struct apply *apply, struct session *session, struct command_call *call,
+static inline void apply_set_proposer(struct replica *replica, uint64_t origin) {
+    if (!INJECTED(replica->config.planted, REPLICA_PLANTED_NO_LOANS))
+        loans_set_proposer(storages_loans(replica->storages), origin);
+}
+/* Whether the command needs the next two functions. */
+static inline bool apply_guards_pop(const struct apply *apply, const struct command *command) {
+    return command->blocks_on != 0 || (apply->guards_all_pops && command_pops(command));
+}
+/* Lets the command record in `undo` what it pops, if its client may never get the reply. Returns
+ * false if the command must not run. */
+bool apply_prepare_blocking(struct apply *apply, const struct command_record *record,
+                            struct session *session, struct command_call *call,
                             struct buffer *undo);
 /* Notes whether the client is blocked, and the popped elements unless it got them. Frees `undo`. */
 void apply_finish_blocking(struct apply *apply, const struct command_call *call,
@@ -140,6 +154,9 @@ void apply_finish_blocking(struct apply *apply, const struct command_call *call,
 /* Returns true if the record is a speculative command (session/speculation.h) of a blocked client,
  * and does not run. */
 bool apply_skips_speculative(struct apply *apply, const struct command_record *record);
+void apply_client_gone(struct apply *apply, const struct command_record *record);
+/* RECORD_TAKE or RECORD_DECLINE. */
+void apply_end_loan(struct apply *apply, const struct command_record *record, struct reply *reply);
 /* At the end of a batch: proposes to put back the elements that no client got. */
 void apply_give_back(struct apply *apply);
 

@@ -105,6 +105,9 @@ bool apply_begin_batch(struct apply *apply, struct replica *replica,
     }
     (void)storages_expire(replica->storages, EXPIRED_BY_BATCH);
     storages_mix_digest(replica->storages, header->body_hash);
+    apply_set_proposer(replica, header->origin);
+    apply->guards_all_pops =
+        origin_is_remote(header->origin) || (apply->own != NULL && apply->own->awaited_leader);
     /* A remote origin's commands are returned one by one (remote.c). */
     if (origin_is_remote(header->origin) || LIKELY(!is_batch_skipped(replica, *node, header)))
         return true;

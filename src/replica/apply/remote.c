@@ -103,6 +103,10 @@ void apply_remote_keep_undo(struct apply *apply, uint8_t db, struct buffer *undo
     add(apply, RESULT_UNDO, buffer_bytes(undo));
 }
 
+void apply_remote_keep_loan(struct apply *apply, struct bytes note) {
+    add(apply, RESULT_LOAN, note);
+}
+
 bool apply_remote_accepts(const struct apply *apply, const struct command_record *record) {
     return apply->remote != NULL && apply->transaction.left == 0 &&
            unit_record_is_remote(apply->replica->config.registry, record);

@@ -11,10 +11,11 @@
  * so whichever is applied decides for good. All batches behind it are given up with it: a client's
  * later writes shall not take effect without its earlier ones.
  *
- * For a new leader, the blocking commands of clients that have left are cancelled in the same way:
- * either content of the batch may be applied. */
+ * For a new leader, the pops and blocking commands of clients that have left are cancelled in the
+ * same way: either content of the batch may be applied. */
 #include "src/replica/consensus/consensus_internal.h"
 #include "src/replica/state/request_record.h"
+#include "storages/core/keyspace/loans.h"
 
 enum {
     SEAL_LARGE_BYTES = 64 * 1024, /* a batch of this size goes at once */
@@ -300,30 +301,48 @@ static bool may_block(const struct command *command, const struct command_record
     return blocks;
 }
 
+/* A client that wants no reply discards the elements on purpose. */
+static bool is_plain_pop(const struct command *command, const struct command_record *record) {
+    return command != NULL && command->blocks_on == 0 && command_pops(command) &&
+           (record->flags & RECORD_SILENT) == 0;
+}
+
 /* A client that has closed only its sending side may still read. It is disconnected only if it
  * waits for no other reply. Speculative commands need the outcome of the command before them. */
-static bool is_abandoned_wait(void *context, const struct batch *batch, uint32_t ordinal,
-                              const struct command_record *record) {
+static bool is_abandoned(void *context, const struct batch *batch, uint32_t ordinal,
+                         const struct command_record *record) {
     const struct replica *replica = context;
     struct session *session = batch->slots[ordinal].session;
     if (session == NULL || (record->flags & RECORD_IN_GROUP) != 0) return false;
     const struct command *command = command_by_id(replica->config.registry, record->id);
     bool is_last = ordinal + 1 == batch->count || batch->slots[ordinal + 1].session != session;
-    if (!is_last || !may_block(command, record)) return false;
+    bool pops = is_plain_pop(command, record);
+    if (!pops && (batch->number == 0 || !is_last || !may_block(command, record))) return false;
     if (session->closed) return true;
     bool has_left = session->departure != DEPARTURE_NONE && session->queue.count == 1 &&
-                    session->queue.waiting > 0;
+                    (pops || session->queue.waiting > 0);
     if (has_left) session_end(session, SESSION_ENDS_AFTER_OUTPUT);
     return has_left;
 }
 
+static void cancel_unsealed(struct replica *replica, struct batch *open) {
+    char *at = open->image + ENTRY_HEADER_SIZE;
+    struct bytes rest = batch_body(open);
+    struct command_record record;
+    for (uint32_t i = 0; command_record_take(&rest, &record); i++, at += record.size)
+        if (is_abandoned(replica, open, i, &record)) store_u16(at + 4, RECORD_CANCELLED);
+}
+
 void replica_resend_to_new_leader(struct replica *replica) {
-    if (replica->proposer.open != NULL) replica->proposer.open->awaited_leader = true;
+    if (replica->proposer.open != NULL) {
+        replica->proposer.open->awaited_leader = true;
+        cancel_unsealed(replica, replica->proposer.open);
+    }
     for (struct batch *batch = replica->proposer.oldest; batch != NULL; batch = batch->next) {
         batch->awaited_leader = true;
         /* A full node has no memory for the copy of a large batch. */
         if (batch->instead == NULL && batch->body_size <= CHUNK_SIZE)
-            batch_cancel_sealed(batch, is_abandoned_wait, replica);
+            batch_cancel_sealed(batch, is_abandoned, replica);
     }
     replica_resend(replica, 0);
 }

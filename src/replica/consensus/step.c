@@ -72,7 +72,9 @@ void replica_note_leadership(struct replica *replica) {
     replica->reads.asked_us = 0;
     replica->tick_asked_us = 0;
     replica->disk_full->leader_full_until_us = 0;
-    if (leader != 0) replica_resend_to_new_leader(replica);
+    if (leader == 0) return;
+    replica->elected_us = replica->now.now_us;
+    replica_resend_to_new_leader(replica);
 }
 
 static void note_change(struct replica *replica, const struct raft_change *change) {

@@ -35,13 +35,19 @@ static struct unit *take_unit(struct results *results) {
     return unit;
 }
 
+static void finish(struct results *results, enum unit_outcome outcome) {
+    struct unit *unit = take_unit(results);
+    if (LIKELY(unit->partner == NULL) || !blocking_hold_lent(unit))
+        rounds_finish(results->replica, unit, outcome);
+}
+
 /* rounds_finish() also writes the replies that were queued behind this one, so client_answer()
  * delivers the messages in between. They remain due if it has not written the reply. */
 static void finish_with_reply(struct results *results) {
     bool has_held = UNLIKELY(results->held.size > 0);
     if (has_held) listeners_set_due(results->replica, results->route, results->held);
     results->held.size = 0;
-    rounds_finish(results->replica, take_unit(results), OUTCOME_REPLY);
+    finish(results, OUTCOME_REPLY);
     if (has_held) listeners_deliver_due(results->replica);
 }
 
@@ -78,8 +84,13 @@ static bool take_unit_result(struct results *results, uint8_t kind, struct bytes
         buffer_append_u32(&unit->cuts, (uint32_t)unit->reply.size);
         return true;
     case RESULT_UNDO:
-        buffer_append_bytes(&unit->undo, body);
+        /* As in Redis, a pop that does not block keeps its effect, unless an election delayed it.
+         */
+        if (unit->may_block || results->route->elected_us > unit->parsed_us)
+            buffer_append_bytes(&unit->undo, body);
         return true;
+    case RESULT_LOAN:
+        return blocking_begin_loan(results->replica, unit, body);
     case RESULT_WATCHED:
         return transactions_note_watched(unit, body);
     case RESULT_REPLY:
@@ -94,7 +105,7 @@ static bool take_unit_result(struct results *results, uint8_t kind, struct bytes
         return true;
     case RESULT_TOO_LARGE:
         unit->reply.size = unit->cuts.size = 0;
-        rounds_finish(results->replica, take_unit(results), OUTCOME_TOO_LARGE);
+        finish(results, OUTCOME_TOO_LARGE);
         return true;
     case RESULT_BLOCKED:
         if (unit->may_block) blocking_begin(results->replica, take_unit(results));
@@ -110,7 +121,8 @@ static bool take_unit_result(struct results *results, uint8_t kind, struct bytes
 static bool take_letter(struct results *results, struct bytes body) {
     struct letter letter;
     if (!letter_read(body, &letter)) return false;
-    if (letter.kind == LETTER_ANSWER || letter.kind == LETTER_UNDO || letter.kind == LETTER_MOVED)
+    if (letter.kind == LETTER_ANSWER || letter.kind == LETTER_UNDO || letter.kind == LETTER_MOVED ||
+        letter.kind == LETTER_LOAN)
         blocking_take_letter(results->replica, results->route, &letter);
     else if (letter.kind == LETTER_LINE && letter.channel.size == 1)
         replica_write_line(results->replica, &letter);

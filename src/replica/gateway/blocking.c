@@ -2,12 +2,18 @@
  *
  * The shard keeps the waiter, and sends its answer as a letter. With each popped element it also
  * sends the command that puts it back, for the case that the client has left. If the slot moves, it
- * returns the command, which then waits at the new owner for the rest of its time. */
+ * returns the command, which then waits at the new owner for the rest of its time.
+ *
+ * An element may be only lent (loans.h), also that of a large pop that does not block. The pop's
+ * unit then holds its reply until its *partner*, one of the gateway's own units, has ended the
+ * loan.
+ */
 #include <stdio.h>
 
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/gateway/gateway_internal.h"
+#include "storages/core/keyspace/loans.h"
 #include "storages/core/keyspace/waiters.h"
 
 /* The commands that the gateway sends for itself, and those that a shard hands back. */
@@ -138,8 +144,121 @@ void blocking_deliver(struct replica *replica) {
     buffer_clear(&served);
 }
 
+/* --- loans ------------------------------------------------------------------------------------ */
+
+static void set_decision(struct unit *end, bool takes) {
+    store_u16(unit_room(end) + 4, takes ? RECORD_TAKE : RECORD_DECLINE);
+}
+
+/* Returns the partner. A decision that has been sent must stay as it is. */
+static struct unit *separate(struct unit *unit) {
+    struct unit *partner = unit->partner, *end = unit->ends_loan ? unit : partner;
+    if (end->state == UNIT_WAITING || end->state == UNIT_QUEUED) set_decision(end, false);
+    unit->partner = partner->partner = NULL;
+    return partner;
+}
+
+static void release_lent(struct replica *replica, struct unit *end) {
+    struct unit *pop = separate(end);
+    if (pop->state == UNIT_LENT)
+        rounds_fail(replica, pop, OUTCOME_UNKNOWN,
+                    "UNKNOWN its shard did not answer in time: this command may or may not have "
+                    "been executed");
+}
+
+void blocking_leave_partner(struct replica *replica, struct unit *unit) {
+    if (unit->ends_loan)
+        release_lent(replica, unit);
+    else
+        (void)separate(unit);
+}
+
+/* It declines the loan, unless that is changed before its round. `pop` may be NULL. */
+static void send_loan_end(struct replica *replica, struct route *route, struct unit *pop,
+                          struct bytes note) {
+    struct command_record fields = {.id = RECORD_DECLINE,
+                                    .flags = 2 | RECORD_OWED,
+                                    .client = load_u64(note.data),
+                                    .user = RECORD_OF_NOBODY};
+    struct unit *end = unit_create(replica, COMMAND_RECORD_SIZE);
+    command_record_write(unit_room(end), &fields, NULL);
+    end->ends_loan = true;
+    if (pop != NULL) {
+        if (note.size > LOAN_HEAD_SIZE)
+            buffer_append_bytes(&end->undo, bytes_slice(note, LOAN_ID_SIZE, SIZE_MAX));
+        end->partner = pop;
+        pop->partner = end;
+    }
+    send_to_shard(replica, route, end);
+}
+
+bool blocking_begin_loan(struct replica *replica, struct unit *unit, struct bytes note) {
+    if (note.size < LOAN_HEAD_SIZE || unit->partner != NULL ||
+        (unit_first_record(unit).flags & RECORD_BORROWS) == 0)
+        return false;
+    bool has_client = unit->client != NULL && unit->client->session != NULL;
+    send_loan_end(replica, unit->route, has_client ? unit : NULL, note);
+    return true;
+}
+
+bool blocking_hold_lent(struct unit *unit) {
+    if (unit->partner == NULL || unit->ends_loan || unit->client == NULL) return false;
+    unit->state = UNIT_LENT;
+    set_decision(unit->partner,
+                 unit->reply.size > 0 && !client_abandons_pop(unit->client->session, unit));
+    unit_recount(unit);
+    return true;
+}
+
+static void mark_served(struct replica *replica, struct unit *unit) {
+    unit->is_served = replica->gateway->has_work = true;
+    buffer_append_u64(&replica->gateway->served, unit->client->session->id);
+}
+
+/* The shard's results are in log order, so nothing has happened to the pop in between. */
+void blocking_end_loan(struct replica *replica, struct unit *end, enum unit_outcome outcome) {
+    if (outcome != OUTCOME_REPLY) {
+        if (end->partner != NULL) release_lent(replica, end);
+        return;
+    }
+    bool was_open = bytes_equal(buffer_bytes(&end->reply), BYTES(":1\r\n"));
+    bool is_taken = was_open && unit_first_record(end).id == RECORD_TAKE;
+    struct unit *pop = end->partner == NULL ? NULL : separate(end);
+    if (is_taken) end->ends_loan = false;
+    if (pop == NULL || (pop->state != UNIT_BLOCKED && pop->state != UNIT_LENT)) return;
+    if (is_taken) {
+        pop->undo = end->undo;
+        end->undo = (struct buffer){0};
+        if (pop->state == UNIT_BLOCKED)
+            mark_served(replica, pop);
+        else
+            rounds_finish(replica, pop, OUTCOME_REPLY);
+        return;
+    }
+    bool lacked_memory = pop->reply.size == 0;
+    buffer_clear(&pop->reply);
+    if (pop->state == UNIT_BLOCKED && !was_open) return;
+    if (pop->state == UNIT_BLOCKED) end_wait(pop);
+    rounds_fail(replica, pop, OUTCOME_REFUSED,
+                lacked_memory ? GATEWAY_NO_ROOM : GATEWAY_UNREACHABLE);
+}
+
+static void take_loan(struct replica *replica, struct route *route, struct unit *unit,
+                      const struct letter *letter) {
+    bool is_there = unit != NULL && unit->client->session->departure == DEPARTURE_NONE;
+    send_loan_end(replica, route, is_there ? unit : NULL, letter->channel);
+    if (!is_there) return;
+    buffer_append_bytes(&unit->reply, letter->text);
+    set_decision(unit->partner, letter->text.size > 0);
+    unit_recount(unit);
+}
+
+/* --- other ends of a wait --------------------------------------------------------------------- */
+
 void blocking_release(struct replica *replica, struct route *route, const char *error) {
     blocking_deliver(replica);
+    for (struct unit *own = route->own.first; own != NULL; own = own->next)
+        if (own->partner != NULL && own->partner->state == UNIT_LENT) release_lent(replica, own);
     for (uint32_t i = 0; route->blocked_count > 0 && i < table_size(replica->sessions); i++) {
         struct unit *unit = blocked_unit(table_at(replica->sessions, i));
         if (unit == NULL || unit->route != route) continue;
@@ -242,8 +361,7 @@ void blocking_take_over(struct replica *replica, struct session *session,
 static void take_answer(struct replica *replica, struct unit *unit, struct bytes answer) {
     buffer_append_bytes(&unit->reply, answer);
     if (unit->undo.size > 0 && answer.size > 0) {
-        unit->is_served = replica->gateway->has_work = true;
-        buffer_append_u64(&replica->gateway->served, unit->client->session->id);
+        mark_served(replica, unit);
         return;
     }
     end_wait(unit);
@@ -254,7 +372,14 @@ void blocking_take_letter(struct replica *replica, struct route *route,
                           const struct letter *letter) {
     struct unit *unit = blocked_unit(replica_find_session(replica, letter->client));
     if (unit != NULL && (unit->route != route || unit->is_served)) unit = NULL;
-    if (letter->kind == LETTER_UNDO && letter->channel.size == 1) {
+    if (unit != NULL && unit->partner != NULL) {
+        if (letter->kind != LETTER_LOAN) return; /* Only its recall can follow a loan. */
+        (void)separate(unit);
+        buffer_clear(&unit->reply);
+    }
+    if (letter->kind == LETTER_LOAN && letter->channel.size >= LOAN_HEAD_SIZE) {
+        take_loan(replica, route, unit, letter);
+    } else if (letter->kind == LETTER_UNDO && letter->channel.size == 1) {
         struct buffer undo = {0}, *to = unit == NULL ? &undo : &unit->undo;
         buffer_append_bytes(to, letter->channel);
         buffer_append_bytes(to, letter->text);

@@ -155,8 +155,8 @@ static enum unit_removal removal_of(const struct replica *replica, const struct 
 
 /* A client that has closed only its sending side gets its element, unless the pop had to wait for a
  * push or for an election. That push may have come after the disconnect. */
-static bool is_abandoned_pop(const struct session *session, const struct unit *unit) {
-    return unit->undo.size > 0 && session->departure != DEPARTURE_NONE &&
+bool client_abandons_pop(const struct session *session, const struct unit *unit) {
+    return session->departure != DEPARTURE_NONE &&
            (unit->is_served || unit->route->elected_us > session->last_active_us);
 }
 
@@ -167,7 +167,7 @@ bool client_answer(struct replica *replica, struct session *session, const struc
     client->first = unit->next;
     if (client->first == NULL) client->stalled_us = 0;
     if (UNLIKELY(unit->is_watch)) transactions_end_watch(unit);
-    bool is_abandoned = UNLIKELY(is_abandoned_pop(session, unit));
+    bool is_abandoned = UNLIKELY(unit->undo.size > 0) && client_abandons_pop(session, unit);
     if (is_abandoned) unit->reply.size = 0;
 
     struct reply reply = session_begin_reply(replica, session, session->protocol, first->silent);

@@ -28,11 +28,17 @@ enum {
     PLACE_LOCAL,                  /* this node's ordinary path */
 };
 
+#define GATEWAY_UNREACHABLE "CLUSTERDOWN the shard of this key does not answer: not executed"
+#define GATEWAY_NO_ROOM                                                                            \
+    "OOM command not executed, because its reply would exceed the free memory of this node or of " \
+    "the shard of its key."
+
 enum unit_state {
     UNIT_WAITING, /* for a round */
     UNIT_QUEUED,  /* at its route, and certainly not sent */
     UNIT_SENT,
     UNIT_BLOCKED, /* its shard has it as a waiter */
+    UNIT_LENT,    /* it has popped, and waits for the end of its loan */
     UNIT_DONE,
 };
 
@@ -51,6 +57,7 @@ struct unit {
     struct gateway_client *client;  /* NULL: it has left */
     struct route *route;            /* of its last round */
     struct fanout *fanout;          /* with PLACE_FANOUT; owned */
+    struct unit *partner;           /* a pop and the unit that ends its loan name each other */
     struct unit *parts;             /* of the fan-out's last step; owned */
     const struct route *sought_for; /* its shard has all scripts of the unit that exist; or NULL */
     uint16_t place;
@@ -65,7 +72,8 @@ struct unit {
     bool is_subscribing; /* SSUBSCRIBE */
     bool is_departure;   /* blocking_send_departure(): it is sent although it has no client */
     bool is_served;      /* it is still blocked, but `reply` has its popped element */
-    bool is_provisional; /* its client's login was, when it was admitted */
+    bool ends_loan; /* RECORD_TAKE or RECORD_DECLINE; its `undo` is not owed before the result */
+    bool is_provisional;            /* its client's login was, when it was admitted */
     struct catalog_version catalog; /* of this node's users when its last round began */
     uint32_t user;
     uint64_t client_id, parsed_us;
@@ -220,6 +228,8 @@ struct reply unit_begin_reply(struct unit *unit);
 /* --- clients.c -------------------------------------------------------------------------------- */
 
 struct gateway_client *client_of(struct session *session);
+/* Whether the client has left, and must not get what this unit has popped. */
+bool client_abandons_pop(const struct session *session, const struct unit *unit);
 /* Takes the unit over. */
 void client_append(struct replica *replica, struct gateway_client *client, struct unit *unit);
 /* The same, and gives it an entry in the session's reply queue. */
@@ -285,7 +295,16 @@ void blocking_abandon(struct replica *replica, struct unit *unit);
 /* Removes the client's wait and subscriptions at this shard, before any later command. This is not
  * retried, because closing the session removes them in any case. */
 void blocking_send_departure(struct replica *replica, struct route *route, uint64_t client);
-/* LETTER_ANSWER, LETTER_UNDO or LETTER_MOVED. */
+/* After RESULT_LOAN. False if the note is malformed. */
+bool blocking_begin_loan(struct replica *replica, struct unit *unit, struct bytes note);
+/* After a unit's final result; its reply is empty if that was too large. Returns true if it has to
+ * wait for the end of a loan. */
+bool blocking_hold_lent(struct unit *unit);
+/* For a unit with `ends_loan`: it has its outcome. */
+void blocking_end_loan(struct replica *replica, struct unit *end, enum unit_outcome outcome);
+/* For a unit with a partner, which is about to be freed. */
+void blocking_leave_partner(struct replica *replica, struct unit *unit);
+/* LETTER_ANSWER, LETTER_UNDO, LETTER_MOVED or LETTER_LOAN. */
 void blocking_take_letter(struct replica *replica, struct route *route,
                           const struct letter *letter);
 /* Delivers popped elements. That waits for the end of the event-loop iteration, in which the node

@@ -226,7 +226,7 @@ void listeners_take_changes(struct replica *replica, const struct route *route,
         struct bytes body = wire_sized(&wire);
         struct letter letter;
         if (kind != RESULT_LETTER || !read_letter(replica, body, &letter)) continue;
-        if (letter.kind >= LETTER_CHANGED) caches_take_change(replica, route, &letter);
+        if (letter_is_news(letter.kind)) caches_take_change(replica, route, &letter);
     }
 }
 

@@ -113,6 +113,7 @@ static void note_write(struct gateway_writes *writes, const struct route *route)
 }
 
 void rounds_finish(struct replica *replica, struct unit *unit, enum unit_outcome outcome) {
+    if (UNLIKELY(unit->ends_loan)) blocking_end_loan(replica, unit, outcome);
     struct gateway_client *client = unit->client;
     if (client == NULL) {
         unit_destroy(replica, unit);
@@ -166,9 +167,7 @@ static const struct return_rule {
     [RETURN_NO_OWNER] = {PATIENCE_SHORT, "CLUSTERDOWN Hash slot not served"},
     [RETURN_TOO_LARGE] = {PATIENCE_NONE, "OOM command not allowed when its arguments would exceed "
                                          "the memory of the shard of its key."},
-    [RETURN_NO_ROOM] = {PATIENCE_BRIEF,
-                        "OOM command not executed, because its reply would exceed the "
-                        "free memory of this node or of the shard of its key."},
+    [RETURN_NO_ROOM] = {PATIENCE_BRIEF, GATEWAY_NO_ROOM},
     [RETURN_NO_SCRIPT] = {PATIENCE_NONE, "NOSCRIPT No matching script. Please use EVAL."},
 };
 

@@ -19,7 +19,7 @@ enum {
     SMALL_BATCH_WAIT_US = 2000,
 };
 
-static const char unreachable[] = "CLUSTERDOWN the shard of this key does not answer: not executed";
+static const char unreachable[] = GATEWAY_UNREACHABLE;
 static const char no_disk[] = GATEWAY_NO_DISK;
 static const char too_old[] = "ERR the shard of this key is too old to serve other nodes' clients: "
                               "upgrade it to 0.20 or later";

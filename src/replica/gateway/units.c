@@ -2,6 +2,7 @@
 #include "base/memory.h"
 #include "src/replica/gateway/fanout.h"
 #include "src/replica/gateway/listeners.h"
+#include "storages/core/keyspace/loans.h"
 
 struct unit *unit_create(const struct replica *replica, size_t size) {
     struct unit *unit = memory_allocate(sizeof(*unit) + size);
@@ -23,6 +24,9 @@ struct unit *unit_of_request(const struct replica *replica, const struct session
         .user = session == NULL || request->is_judged ? RECORD_OF_NOBODY : session->user,
         .count = request->count - 1,
     };
+    /* A client that wants no reply discards the elements on purpose. */
+    if (command_pops(command) && (command->blocks_on != 0 || !request->silent))
+        fields.flags |= RECORD_BORROWS;
     struct unit *unit = unit_create(replica, command_record_size(request->args + 1, fields.count));
     command_record_write(unit_room(unit), &fields, request->args + 1);
     unit->client_id = fields.client;
@@ -48,7 +52,8 @@ void unit_destroy(struct replica *replica, struct unit *unit) {
     charge(unit, 0);
     if (UNLIKELY(unit->is_listening)) listeners_end_request(replica, unit);
     buffer_clear(&unit->reply);
-    if (UNLIKELY(unit->undo.size > 0))
+    if (UNLIKELY(unit->partner != NULL)) blocking_leave_partner(replica, unit);
+    if (UNLIKELY(unit->undo.size > 0) && !unit->ends_loan)
         blocking_give_back(replica, unit->route, buffer_bytes(&unit->undo));
     if (UNLIKELY(unit->fanout != NULL)) unit->fanout->release(unit->fanout);
     buffer_clear(&unit->cuts);

@@ -110,7 +110,7 @@ void letter_put(const struct letter *letter, struct buffer *out) {
 bool letter_read(struct bytes body, struct letter *letter) {
     struct wire wire = {.rest = body};
     uint8_t kind = wire_u8(&wire);
-    wire_require(&wire, kind <= LETTER_USERS);
+    wire_require(&wire, kind <= LETTER_LOAN);
     if (wire.is_malformed) return false;
     letter->kind = (enum letter_kind)kind;
     letter->origin = wire_u64(&wire);

@@ -85,6 +85,9 @@ enum result_kind {
     RESULT_REST,   /* RESULT_RETURNED for all remaining units */
     RESULT_LETTER, /* its kind (1), origin (8), client (8), and sized pattern, channel and text */
     RESULT_NOTICE, /* struct notice (listening.h) */
+    /* Before a final one, in place of RESULT_UNDO: the note of a loan (loans.h). Only for a record
+     * with RECORD_BORROWS. */
+    RESULT_LOAN,
 };
 
 /* The numbers are on the wire and in the log. */

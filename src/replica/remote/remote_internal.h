@@ -188,3 +188,8 @@ void remote_note_elected(struct replica *replica);
 /* These two require replica->remote. Sends the results that the apply has added. */
 void remote_tend(struct replica *replica);
 uint64_t remote_deadline_us(const struct replica *replica);
+
+/* --- withholding.c ---------------------------------------------------------------------------- */
+
+/* Shortens the results of one block in place, to only the id of each loan. Returns their size. */
+size_t withhold_loans(char *results, size_t size);

@@ -233,9 +233,11 @@ void results_add_letter(struct replica *replica, uint64_t id, const struct lette
     if (open == NULL) return;
     struct remote_origin *origin = results_origin(replica, open);
     struct meter *meter = storages_meter(replica->storages);
-    bool is_answer = letter->kind == LETTER_ANSWER || letter->kind == LETTER_UNDO;
-    if (is_answer) growth_watch_expect(&meter->watch, letter->text.size);
-    if (!begin_result(replica, origin, letter->text.size)) return;
+    bool is_loan = letter->kind == LETTER_LOAN;
+    bool is_answer = letter->kind == LETTER_ANSWER || letter->kind == LETTER_UNDO || is_loan;
+    size_t size = letter->text.size + (is_loan ? letter->channel.size : 0);
+    if (is_answer) growth_watch_expect(&meter->watch, size);
+    if (!begin_result(replica, origin, size)) return;
     size_t mark = result_begin(&origin->blocks, RESULT_LETTER);
     letter_put(letter, &origin->blocks);
     result_end(&origin->blocks, mark);
@@ -296,14 +298,33 @@ bool results_have_unsent(const struct remote_origin *origin) {
     return origin->sent_bytes < kept_bytes(origin) && origin->sent_bytes < IN_TRANSIT_BYTES;
 }
 
+static void shorten_first_unsent(struct replica *replica, struct remote_origin *origin) {
+    struct buffer *blocks = &origin->blocks;
+    size_t at = origin->start + origin->sent_bytes + RESULT_BLOCK_HEAD;
+    char *results = blocks->data + at;
+    size_t size = block_size(results - RESULT_BLOCK_HEAD) - RESULT_BLOCK_HEAD;
+    size_t kept = withhold_loans(results, size), saved = size - kept;
+    memmove(results + kept, results + size, blocks->size - at - size);
+    store_u32(results - sizeof(uint32_t), (uint32_t)kept);
+    blocks->size -= saved;
+    if (origin->last >= at) origin->last -= saved;
+    replica->remote_bytes -= saved;
+    set_owed(replica->remote, origin, origin->owed_bytes - smaller(origin->owed_bytes, saved));
+}
+
 /* The gate knew the free memory of both nodes when the batch was made, and earlier replies may have
  * taken it since. The gateway's clients get a moment to read those. */
-static bool may_send(struct replica *replica, struct remote_origin *origin, size_t size) {
+static bool may_send(struct replica *replica, struct remote_origin *origin, const char *block) {
+    size_t size = block_size(block);
     if (LIKELY(size <= LARGE_PACKET_BYTES)) return true;
     if (origin->held_us == 0) origin->held_us = replica->now.now_us;
-    bool is_expected = size <= gateway_room_bytes(origin->room_class) / 2 * 3 ||
-                       replica_has_waited(replica, origin->held_us, REMOTE_READING_US);
-    if (!is_expected || !large_entries_make_room(replica, memory_round_up(size))) return false;
+    if (size > gateway_room_bytes(origin->room_class) / 2 * 3) {
+        if (!replica_has_waited(replica, origin->held_us, REMOTE_READING_US)) return false;
+        shorten_first_unsent(replica, origin);
+        size = block_size(block);
+    }
+    if (size > LARGE_PACKET_BYTES && !large_entries_make_room(replica, memory_round_up(size)))
+        return false;
     origin->held_us = 0;
     return true;
 }
@@ -316,7 +337,7 @@ struct bytes results_take_unsent(struct replica *replica, struct remote_origin *
         const char *block = origin->blocks.data + origin->start + origin->sent_bytes;
         size_t taken = origin->start + origin->sent_bytes - from;
         if (taken > 0 && taken + block_size(block) > MESSAGE_BYTES) break;
-        if (!may_send(replica, origin, block_size(block))) break;
+        if (!may_send(replica, origin, block)) break;
         origin->sent_through = load_u64(block);
         origin->sent_bytes += block_size(block);
     }

@@ -53,6 +53,9 @@ enum error unit_validate(const struct replica *replica, const struct remote_unit
         enum error error = batch_validate(unit->records, unit->count, registry);
         if (error != ERROR_NONE) return error;
     }
+    if (command_record_ends_loan(&unit->first) &&
+        storages_level(replica->storages) < LEVEL_OF_LOANS)
+        return ERROR_VERSION;
     struct bytes rest = unit->records;
     for (struct command_record record; command_record_take(&rest, &record);)
         if (!is_supported(replica, command_by_id(registry, record.id)) ||
@@ -228,7 +231,8 @@ struct unit_return unit_reader_check(const struct replica *replica, struct unit_
         reason = RETURN_BEHIND;
     else if (error != ERROR_NONE)
         reason = RETURN_UNSUPPORTED;
-    else if (unit->first.client != 0 && unit->first.id != RECORD_CLIENT_GONE) /* a client's own */
+    else if (unit->first.client != 0 && unit->first.id != RECORD_CLIENT_GONE &&
+             !command_record_ends_loan(&unit->first)) /* a client's own */
         reason = check_catalog(replica, reader);
     if (reason != RETURN_NONE) return (struct unit_return){.reason = (uint8_t)reason};
     struct unit_return returned =

@@ -3,7 +3,10 @@
  * The log says who waits and who is served (storages/core/keyspace/waiters.h). Here is the client's
  * side: its command stands first in its queue until the answer comes, nothing that it sent behind
  * is done, and no turn looks at it. If it goes away meanwhile its node tells the cluster so; what
- * it is served before that is applied is given back, by a record of this node's own. */
+ * it is served before that is applied is given back, by a record of this node's own.
+ *
+ * An element from another origin's entry is only lent (loans.h). The session then holds its answer
+ * until this node's RECORD_TAKE is applied. */
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/session/client_memory.h"
@@ -12,6 +15,7 @@
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/session/speculation.h"
 #include "src/replica/state/task.h"
+#include "storages/core/keyspace/loans.h"
 #include "storages/core/keyspace/waiters.h"
 #include "storages/core/slots/key_slot.h"
 
@@ -41,14 +45,25 @@ static void note_answer(struct replica *replica, struct session *session, uint32
     if (observer != NULL) observer->failed(session, session->last_command);
 }
 
+/* A client that has closed its sending side may have done so before the push. */
+static bool has_left(struct session *session) {
+    if (session->departure != DEPARTURE_NONE) session_end(session, SESSION_ENDS_AFTER_OUTPUT);
+    return session->departure != DEPARTURE_NONE || session->ending == SESSION_ENDS_NOW;
+}
+
+static void forget_loan(struct session *session) {
+    if (session->loan == 0) return;
+    session->loan = 0;
+    buffer_clear(&session->answer);
+    replica_client_recount(session);
+}
+
 struct waiter_answer replica_begin_answer(void *driver, const struct waiter_client *client) {
     struct replica *replica = driver;
     struct session *session = replica_find_session(replica, client->id);
     struct waiter_answer answer = {.reply = {.protocol = client->protocol}};
     if (session == NULL || !session->is_parked) return answer;
-    bool has_left = client->pops && session->departure != DEPARTURE_NONE;
-    if (has_left) session_end(session, SESSION_ENDS_AFTER_OUTPUT);
-    answer.needs_undo = has_left || session->ending == SESSION_ENDS_NOW;
+    answer.needs_undo = client->pops ? has_left(session) : session->ending == SESSION_ENDS_NOW;
     if (answer.needs_undo) return answer;
     answer.reply.out = &session->answer;
     answer.reply.guard = &session->memory.guard;
@@ -86,8 +101,67 @@ void replica_answer_parked(struct replica *replica, const struct letter *letter)
     client_memory_recount(session);
 }
 
+/* --- loans ------------------------------------------------------------------------------------ */
+
+void replica_note_loan(struct replica *replica, const struct letter *letter) {
+    struct session *session = replica_find_session(replica, letter->client);
+    if (letter->channel.size == 0) {
+        if (session != NULL) forget_loan(session);
+        return;
+    }
+    bool takes =
+        session != NULL && session->is_parked && session->answer.size > 0 && !has_left(session);
+    struct command_record fields = {.id = takes ? RECORD_TAKE : RECORD_DECLINE,
+                                    .flags = 2 | RECORD_OWED,
+                                    .client = load_u64(letter->channel.data),
+                                    .user = RECORD_OF_NOBODY};
+    batch_append(replica_open_batch(replica), &fields, NULL, NULL);
+    if (takes) session->loan = fields.client;
+}
+
+bool replica_answer_lent(struct replica *replica, uint64_t client, uint64_t loan) {
+    struct session *session = replica_find_session(replica, client);
+    if (session == NULL || !session->is_parked || session->loan != loan || has_left(session))
+        return false;
+    session->loan = 0;
+    replica_answer_parked(replica, &(struct letter){.client = client});
+    return true;
+}
+
+void session_cancel_take(struct replica *replica, struct session *session) {
+    struct batch *open = replica->proposer.open;
+    char *at = open == NULL ? NULL : open->image + ENTRY_HEADER_SIZE;
+    for (uint32_t i = 0; open != NULL && i < open->count; i++, at += load_u32(at))
+        if (load_u16(at + 4) == RECORD_TAKE && load_u64(at + 8) == session->loan)
+            store_u16(at + 4, RECORD_DECLINE);
+}
+
+/* Whether a record of the batch may take an element for good on behalf of a blocked client: the
+ * RECORD_TAKE of this loan or, with loan 0, any command that may push. */
+static bool may_take(const struct replica *replica, const struct batch *batch, uint64_t loan) {
+    if (batch == NULL) return false;
+    if (batch->lacks_groups) return true; /* Its commands are no longer known. */
+    struct bytes rest = batch_body(batch);
+    for (struct command_record record; command_record_take(&rest, &record);) {
+        const struct command *command = command_by_id(replica->config.registry, record.id);
+        bool may_push = command != NULL && !command_pops(command) &&
+                        (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0;
+        if (loan == 0 ? may_push : record.id == RECORD_TAKE && record.client == loan) return true;
+    }
+    return false;
+}
+
+static bool proposals_may_take(const struct replica *replica, uint64_t loan) {
+    for (const struct batch *batch = replica->proposer.oldest; batch != NULL; batch = batch->next)
+        if (may_take(replica, batch, loan)) return true;
+    return may_take(replica, replica->proposer.open, loan);
+}
+
+/* --- errors ----------------------------------------------------------------------------------- */
+
 static void release(struct replica *replica, struct session *session, const char *error,
                     bool ends) {
+    forget_loan(session);
     bool silent = reply_queue_first(&session->queue)->silent;
     struct reply reply = {.out = silent ? NULL : &session->output,
                           .protocol = session->protocol,
@@ -207,6 +281,8 @@ void replica_release_parked(struct replica *replica, const char *error, bool end
 
 void replica_abandon_parked(struct replica *replica, const char *error) {
     struct waiters *waiters = storages_waiters(replica->storages);
+    bool pops_are_lent =
+        storages_level(replica->storages) >= LEVEL_OF_LOANS && !proposals_may_take(replica, 0);
     for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
         struct session *session = table_at(replica->sessions, i);
         if (!session->is_parked) continue;
@@ -214,6 +290,9 @@ void replica_abandon_parked(struct replica *replica, const char *error) {
         waiters_note_deaf(waiters, replica->proposer.origin, session->id);
         if (session->follows)
             waiters_remove_client(storages_followers(replica->storages), 0, session->id);
-        release(replica, session, error, true);
+        bool took_nothing = session->follows ||
+                            (pops_are_lent && command_pops(session->last_command) &&
+                             (session->loan == 0 || !proposals_may_take(replica, session->loan)));
+        release(replica, session, took_nothing ? error : UNKNOWN_IN_TIME, true);
     }
 }

@@ -577,7 +577,7 @@ void client_memory_close(struct session *session) {
 }
 
 void replica_client_recount(struct session *session) {
-    session->memory.holds_pop = false;
+    if (session->loan == 0) session->memory.holds_pop = false;
     client_memory_recount(session);
 }
 

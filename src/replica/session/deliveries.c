@@ -55,6 +55,8 @@ static void hand_over(struct replica *replica, const struct letter *letter) {
 static void take_letter(struct replica *replica, const struct letter *letter) {
     if (letter->kind == LETTER_ANSWER)
         replica_answer_parked(replica, letter);
+    else if (letter->kind == LETTER_LOAN)
+        replica_note_loan(replica, letter);
     else if (letter->kind == LETTER_LINE)
         replica_write_line(replica, letter);
     else if (letter->kind == LETTER_MOVED)
@@ -74,7 +76,7 @@ void replica_deliver(struct replica *replica) {
         if (letter.kind == LETTER_USERS) {
             if (!users_are_noted) replica_note_users(replica);
             users_are_noted = true;
-        } else if (letter.kind >= LETTER_CHANGED) {
+        } else if (letter_is_news(letter.kind)) {
             if (UNLIKELY(replica->taps.has_changes) && letter.kind != LETTER_READ)
                 replica->callbacks->gateway->keep_change(replica, &letter);
             replica_take_news(replica, &letter);

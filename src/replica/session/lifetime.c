@@ -102,6 +102,7 @@ static void append_gone(struct batch *batch, const struct session *session) {
  * Otherwise a node without a leader would collect one for every connection. */
 void session_note_gone(struct replica *replica, struct session *session) {
     subscriptions_forget_early(replica, session);
+    if (session->loan != 0) session_cancel_take(replica, session);
     bool is_in_open_batch = session->queue.unsealed_writes > 0 &&
                             (session->subscribed_ever || find_wait(session) != NULL);
     if (!is_gone_record_owed(session) && !is_in_open_batch) return;

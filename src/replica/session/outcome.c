@@ -111,9 +111,6 @@ void replica_origin_closed(struct replica *replica, uint64_t last) {
     }
 }
 
-#define UNKNOWN_IN_TIME                                                                            \
-    "UNKNOWN the cluster did not answer in time: this write may or may not have been executed"
-
 #define UNKNOWN_STALLED                                                                            \
     "UNKNOWN this node's disk is stalled: this write may or may not have been executed"
 

@@ -335,6 +335,9 @@ static inline bool replica_pause_is_open(const struct replica *replica) {
 #define REPLICA_GIVEN_UP                                                                           \
     "UNBLOCKED the cluster has not heard of this node for too long: nothing was taken"
 
+#define UNKNOWN_IN_TIME                                                                            \
+    "UNKNOWN the cluster did not answer in time: this write may or may not have been executed"
+
 /* --- blocked.c -------------------------------------------------------------------------------- */
 /* What was just taken off the FIFO has no answer yet. */
 void session_park(struct replica *replica, struct session *session, bool silent);
@@ -347,6 +350,12 @@ uint64_t replica_followers_deadline_us(const struct replica *replica);
 /* waiters_answers.begin: the answer is written to session->answer. */
 struct waiter_answer replica_begin_answer(void *replica, const struct waiter_client *client);
 void replica_answer_parked(struct replica *replica, const struct letter *letter);
+/* LETTER_LOAN: proposes to take or decline it. */
+void replica_note_loan(struct replica *replica, const struct letter *letter);
+/* Its RECORD_TAKE is applied. Returns false if the client cannot get the answer any more. */
+bool replica_answer_lent(struct replica *replica, uint64_t client, uint64_t loan);
+/* The client is gone: cancels its RECORD_TAKE, unless that is sealed. */
+void session_cancel_take(struct replica *replica, struct session *session);
 /* Nobody hears of what was taken: `undo` (waiters.h) goes into the next batch. */
 void replica_give_back(struct replica *replica, uint8_t db, struct bytes undo);
 /* The client of this node that waits for other nodes (WAIT), or for something to read, does so no
@@ -358,7 +367,8 @@ void session_redirect_parked(struct replica *replica, struct session *session);
  * who only follow go on. */
 void replica_release_parked(struct replica *replica, const char *error, bool ends);
 /* The same where the state still has them: the log is told as soon as there is one, and what they
- * are served until then is given back. Their connections end. */
+ * are served until then is given back. Their connections end. A client whose command may have had a
+ * lasting effect gets -UNKNOWN in place of `error`. */
 void replica_abandon_parked(struct replica *replica, const char *error);
 
 /* --- intake.c --------------------------------------------------------------------------------- */

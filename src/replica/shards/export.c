@@ -5,6 +5,7 @@
 
 #include "src/replica/consensus/fullest_member.h"
 #include "src/replica/shards/shards_internal.h"
+#include "storages/core/keyspace/loans.h"
 
 enum {
     PIECES_IN_FLIGHT = 4,
@@ -117,6 +118,8 @@ static void tend_given(struct replica *replica, const struct shard_step *step) {
     if (export->is_taken) propose(replica, SHARD_ENTRY_DONE, step->number, BYTES(""));
 }
 
+enum { LOAN_POLL_US = 1000 };
+
 /* --- a step that is frozen -------------------------------------------------------------------- */
 
 static bool have_nodes_settled(struct replica *replica, uint64_t index, uint64_t since_us) {
@@ -207,6 +210,12 @@ static bool has_catalog(struct replica *replica, uint8_t target, uint16_t first_
 
 /* A flush of all shards drops the keys that the target has staged, so they must not be newer. */
 static bool may_copy(struct replica *replica, const struct shard_step *step) {
+    /* A frozen slot gets no pushes, so its loans end soon. */
+    if (loans_touch_frozen(replica->storages) &&
+        !INJECTED(replica->config.shards.planted, SHARD_PLANTED_GIVE_UNSETTLED)) {
+        shards_wake_at(replica, replica->now.now_us + LOAN_POLL_US);
+        return false;
+    }
     if (!catalog_flush_is_lacked(replica, step->target))
         return have_nodes_settled(replica, step->number, export_of(replica)->began_us);
     note_obstacle(replica, "the target has not applied the last FLUSHALL yet");

@@ -15,7 +15,9 @@ static bool gives_back(const struct batch *batch) {
     struct bytes body = batch_body(batch);
     for (struct command_record record; command_record_read(body, &record) == ERROR_NONE;
          body = bytes_slice(body, record.size, SIZE_MAX))
-        if ((record.flags & RECORD_OWED) != 0 && record.id < COMMAND_IDS) return true;
+        if ((record.flags & RECORD_OWED) != 0 &&
+            (record.id < COMMAND_IDS || record.id == RECORD_TAKE)) /* Its client may yet leave. */
+            return true;
     return false;
 }
 

@@ -133,6 +133,10 @@ enum error command_record_validate(const struct command_record *record,
     case RECORD_OWN:
         valid = in_group && record->count == 0;
         break;
+    case RECORD_TAKE:
+    case RECORD_DECLINE:
+        valid = !in_group && !opens_group && record->count == 0;
+        break;
     case RECORD_CLIENT_GONE:
         valid = !in_group && record->count == 0;
         break;

@@ -45,6 +45,9 @@ enum command_record_flag {
     /* From a standalone client (session/slot_checks.h). It shares a bit too: a script never has it,
      * and only scripts are out of memory. request_record.h tells the two apart. */
     RECORD_MAY_SPAN_SLOTS = RECORD_OUT_OF_MEMORY,
+    /* On a pop from a gateway that can take loans. It shares a bit that older gateways never set,
+     * and that older shards ignore in a remote origin's pops. */
+    RECORD_BORROWS = RECORD_SILENT,
 };
 
 /* What a data entry is to the replica: the low byte of the header's flags. */
@@ -84,6 +87,10 @@ enum command_record_id {
     RECORD_LISTEN = 0xfff8,   /* its argument has the notices of remote/listening.h */
     /* In a request, without arguments: the next unit runs even if this shard lacks its scripts. */
     RECORD_SCRIPTS_SOUGHT = 0xfff9,
+    /* From LEVEL_OF_LOANS on, for any origin: the end of the loan whose id is in `client`. The
+     * reply is 1, or 0 if that had ended before. */
+    RECORD_TAKE = 0xfffa,
+    RECORD_DECLINE = 0xfffb,
 };
 
 /* Ids of pub/sub commands. */
@@ -157,10 +164,15 @@ enum error command_record_validate(const struct command_record *record,
 enum error batch_validate(struct bytes body, uint32_t count,
                           const struct command_registry *registry) MUST_USE;
 
+static inline bool command_record_ends_loan(const struct command_record *record) {
+    return record->id == RECORD_TAKE || record->id == RECORD_DECLINE;
+}
+
 /* A command outside of a transaction, or a transaction's first record. */
 static inline bool command_record_begins_unit(const struct command_record *record) {
     return record->id != RECORD_CANCELLED && record->id != RECORD_CLIENT_GONE &&
-           record->id != RECORD_ALLOWANCE && (record->flags & RECORD_IN_GROUP) == 0;
+           record->id != RECORD_ALLOWANCE && !command_record_ends_loan(record) &&
+           (record->flags & RECORD_IN_GROUP) == 0;
 }
 /* Record `ordinal` of an entry, if it is such a one. */
 bool batch_find_command(const char *image, uint32_t ordinal, struct command_record *record);
@@ -195,7 +207,7 @@ struct batch {
     bool has_allowance;    /* its first record is RECORD_ALLOWANCE */
     bool is_taken_back;    /* its records were deferred and are in a later batch */
     bool is_apart;         /* batch_create_apart() */
-    bool awaited_leader;   /* it was open or in flight during an election */
+    bool awaited_leader;   /* it, or one of its commands, has waited for an election */
     bool lacks_groups;     /* batch_drop_commands(): the records inside groups have only slots */
     uint16_t sole_id;      /* of all its commands, or 0 if they differ */
     struct chunk *instead; /* given up: the empty batch of the same number; NULL while it is not */

@@ -408,6 +408,7 @@ struct replica {
     uint64_t leading_term;
     uint32_t known_leader; /* 0 also while a witness leads */
     uint64_t known_term;
+    uint64_t elected_us; /* when this node last learned of a new leader */
     struct core_reports *reports;
 
     /* Written by: consensus/ */

@@ -186,7 +186,8 @@ struct session {
     size_t input_consumed; /* bytes of it that are parsed */
     struct chunk *arrival; /* what the query buffer lies in: arrival.h; or NULL */
     bool has_overflowed;   /* it ends in an incomplete reply: send nothing more of it */
-    struct buffer answer;  /* of its parked command, until the atomic unit has ended */
+    struct buffer answer;  /* of its parked command, until the atomic unit or the loan has ended */
+    uint64_t loan;         /* of that answer, for which a RECORD_TAKE is proposed; or 0 */
     const struct command *last_command;
     uint64_t commands_processed;
     uint32_t read_window;                     /* output.h */

@@ -196,7 +196,8 @@ static bool run(struct exporter *exporter, int count, char **arguments) {
         return false;
     }
     if (options->lists) return true;
-    const struct replay *replay = exporter->replay.replay;
+    struct replay *replay = exporter->replay.replay;
+    replay_return_loans(replay);
     if (!export_file_write(&exporter->file, replay_storages(replay), replay_position(replay).index,
                            error))
         return false;

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "src/server/psync/link.h"
+#include "storages/core/keyspace/loans.h"
 #include "storages/core/structures/pause.h"
 #include "storages/core/structures/source_state.h"
 
@@ -231,7 +232,9 @@ static void time_out(struct handover *handover) {
 }
 
 static bool await_replica(struct handover *handover, uint64_t now_us) {
-    const struct psync_link *link = find_caught_up(handover);
+    /* An element that is lent may still return, and the replica needs that write. */
+    bool has_loans = loans_count(storages_loans(replica_storages(handover->server->replica))) > 0;
+    const struct psync_link *link = has_loans ? NULL : find_caught_up(handover);
     if (handover->is_aborted) {
         fail(handover, "FAILOVER ABORT was sent");
     } else if (!effects_of(handover)->is_on) {

@@ -12,6 +12,7 @@
 #include "storages/core/keyspace/field_schedule.h"
 #include "storages/core/keyspace/forecast.h"
 #include "storages/core/keyspace/key_change.h"
+#include "storages/core/keyspace/loans.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/waiters.h"
 #include "storages/core/keyspace/work.h"
@@ -640,6 +641,7 @@ void keyspace_flush(struct command_call *call, uint8_t db) {
         work_add(storages, cost_of_new_bytes(SLOT_COUNT * sizeof(uint32_t)));
     uint64_t keys = table_size(database->table);
     storages->flushed_keys |= keys > 0;
+    loans_note_flush(storages->loans, db);
     if (database->table != storages->no_keys) detach_database(storages, db);
     if (db == 0 && storages->catalog->drop_indexes != NULL)
         storages->catalog->drop_indexes(storages);
@@ -664,6 +666,7 @@ void keyspace_swap(struct command_call *call, uint8_t a, uint8_t b) {
     database_set_swap(&storages->with_field_deadlines, a, b);
     database_set_swap(&storages->unit_databases, a, b);
     swap_noted(storages, a, b);
+    loans_note_swap(storages->loans, a, b);
     keyspace_announce(
         storages,
         &(struct key_change){.cause = CHANGE_SWAP, .db = a, .other_db = b, .event = "swapdb"});

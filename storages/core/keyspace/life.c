@@ -11,6 +11,7 @@
 #include "storages/core/effects/effects.h"
 #include "storages/core/keyspace/events.h"
 #include "storages/core/keyspace/key_change.h"
+#include "storages/core/keyspace/loans.h"
 #include "storages/core/keyspace/publish.h"
 #include "storages/core/keyspace/settings_table.h"
 #include "storages/core/keyspace/state.h"
@@ -137,6 +138,7 @@ struct storages *storages_create_with(const struct storages_catalog *catalog, ui
     effects_init(&storages->effects, &storages->rolling_digest, &storages->now_ms);
     storages->waiters = waiters_create(storages);
     storages->followers = waiters_create(storages);
+    storages->loans = loans_create(storages->hash_seed);
     return storages;
 }
 

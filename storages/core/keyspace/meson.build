@@ -17,6 +17,7 @@ storages_sources += files(
   'known_libraries.c',
   'known_scripts.c',
   'life.c',
+  'loans.c',
   'log_time.c',
   'publish.c',
   'run.c',

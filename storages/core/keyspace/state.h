@@ -83,6 +83,7 @@ struct storages {
     struct pause pause;
     struct meter meter;
     struct waiters *waiters;            /* owned */
+    struct loans *loans;                /* owned */
     struct waiters *followers;          /* node-local: of XREAD with BLOCK; owned */
     bool is_waited_for;                 /* by anybody, for anything */
     bool tells_changes;                 /* node-local: letters say which keys change */

@@ -14,6 +14,7 @@
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/changes.h"
 #include "storages/core/keyspace/compatibility.h"
+#include "storages/core/keyspace/loans.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/whole_databases.h"
@@ -30,6 +31,7 @@ struct wait_link {
 
 struct wait_key {
     struct wait_link *first;
+    struct wait_link *lent_through; /* all waiters up to this link are lent; or NULL */
     uint32_t size;
     uint32_t needing;  /* links of waiters that fail when the key is deleted */
     uint32_t retrying; /* links of waiters that retry */
@@ -51,10 +53,12 @@ struct waiter {
     uint32_t count; /* of the arguments without the name */
     uint32_t user;
     uint8_t db, protocol;
-    bool is_deaf; /* node-local */
+    bool is_deaf : 1; /* node-local */
+    bool is_lent : 1; /* then it is not in the heap */
+    bool borrows : 1; /* waiters_allow_loan() */
     /* Then deadline_ms is the next retry if that is earlier than the time-out, which is stored
      * behind the arguments. */
-    bool retries;
+    bool retries : 1;
     struct wait_link links[];
 };
 _Static_assert(sizeof(struct waiter) == 72, "BLPOP of one key fits into 128 bytes");
@@ -160,6 +164,18 @@ static void heap_remove(struct waiters *waiters, const struct waiter *waiter) {
     if (last != waiter) heap_sift(waiters, waiter->heap_index, last);
 }
 
+static bool is_in_heap(const struct waiter *waiter) {
+    return waiter->deadline_ms != INT64_MAX && !waiter->is_lent;
+}
+
+static void set_lent(struct waiters *waiters, struct waiter *waiter, bool is_lent) {
+    if (is_in_heap(waiter)) heap_remove(waiters, waiter);
+    waiter->is_lent = is_lent;
+    if (is_in_heap(waiter)) heap_add(waiters, waiter);
+    for (uint32_t i = 0; i < waiter->keys && !is_lent; i++)
+        if (waiter->links[i].key != NULL) waiter->links[i].key->lent_through = NULL;
+}
+
 static void set_retry(struct waiters *waiters, struct waiter *waiter, int64_t retry_ms) {
     int64_t timeout_ms = timeout_of(waiter);
     if (waiter->deadline_ms != INT64_MAX) heap_remove(waiters, waiter);
@@ -216,6 +232,7 @@ static void unlink_key(struct waiters *waiters, struct wait_link *link) {
     if (key == NULL) return; /* The same key was named before. */
     key->needing -= needs_key(link->waiter);
     key->retrying -= link->waiter->retries;
+    if (link == key->lent_through) key->lent_through = link == key->first ? NULL : link->previous;
     (link->next == NULL ? key->first : link->next)->previous = link->previous;
     *(link == key->first ? &key->first : &link->previous->next) = link->next;
     close_key(waiters, key);
@@ -226,12 +243,19 @@ static void free_waiter(struct waiters *waiters, struct waiter *waiter) {
         unlink_key(waiters, &waiter->links[i]);
     *(waiter->previous == NULL ? &waiters->first : &waiter->previous->next) = waiter->next;
     *(waiter->next == NULL ? &waiters->last : &waiter->next->previous) = waiter->previous;
-    if (waiter->deadline_ms != INT64_MAX) heap_remove(waiters, waiter);
+    if (is_in_heap(waiter)) heap_remove(waiters, waiter);
     (void)table_remove(waiters->clients, table_find(waiters->clients, waiter_name(waiter)));
     memory_release(waiter);
 }
 
+static void recall(struct waiters *waiters, const struct waiter *waiter) {
+    struct storages *storages = waiters->storages;
+    struct loan *loan = loans_of_waiter(storages->loans, waiter->origin, waiter->client);
+    if (loan != NULL) loans_recall(storages, loan);
+}
+
 static void remove_waiter(struct waiters *waiters, struct waiter *waiter) {
+    if (waiter->is_lent) recall(waiters, waiter);
     free_waiter(waiters, waiter);
     note_who_waits(waiters->storages);
 }
@@ -390,8 +414,26 @@ static void answer_end(struct waiters *waiters, const struct waiter *waiter, enu
     buffer_clear(text);
 }
 
+static void tell_loan(struct waiters *waiters, const struct waiter *waiter, struct bytes note,
+                      struct bytes answer) {
+    struct outbox *outbox = storages_outbox(waiters->storages);
+    if (!origin_is_remote(waiter->origin)) note = bytes_slice(note, 0, LOAN_HEAD_SIZE);
+    growth_watch_reserve(NULL, &outbox->text, note.size + answer.size);
+    outbox_write(outbox, LETTER_LOAN, note, answer);
+    outbox_address(outbox, waiter->origin, waiter->client);
+}
+
+/* If it is lent, it waits as before, and its node drops the answer that it holds. */
+static void resume_waiting(struct waiters *waiters, struct waiter *waiter) {
+    if (!waiter->is_lent) return;
+    recall(waiters, waiter);
+    set_lent(waiters, waiter, false);
+    tell_loan(waiters, waiter, BYTES(""), BYTES(""));
+}
+
 /* `error`: NULL for the answer of a time-out. */
 static void dismiss(struct waiters *waiters, struct waiter *waiter, const char *error) {
+    resume_waiting(waiters, waiter);
     struct buffer text = {0};
     struct reply reply = answer_begin(waiters, waiter, &text);
     if (error == NULL)
@@ -471,6 +513,7 @@ static void judge_all(struct waiters *waiters, const struct command_registry *re
         char redirection[SLOT_REDIRECTION_SIZE];
         const char *refusal = slot_refusal(waiters, waiter, keeps_databases, redirection);
         if (refusal != NULL) {
+            resume_waiting(waiters, waiter);
             if (refusal == redirection) tell_moved(waiters, waiter);
             dismiss(waiters, waiter, refusal);
             continue;
@@ -643,6 +686,13 @@ static struct waiter_answer served_answer(const struct waiters *waiters,
     return waiters->answers.begin(waiters->answers.driver, &client);
 }
 
+static bool may_borrow(const struct waiters *waiters, const struct waiter *waiter) {
+    const struct storages *storages = waiters->storages;
+    if (!loans_are_possible(storages) || !waiters_command_pops(waiter->command)) return false;
+    return origin_is_remote(waiter->origin) ? waiter->borrows
+                                            : !loans_is_proposer(storages->loans, waiter->origin);
+}
+
 /* The waiter's command runs once more. Its client hears the answer before it hears of what the
  * command has changed. False: there is no answer yet, since those before it left nothing. */
 static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes key) {
@@ -650,6 +700,7 @@ static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes k
     uint64_t letters_before = outbox->count;
     struct buffer text = {0}, undo = {0};
     struct waiter_answer answer = served_answer(waiters, waiter, &text);
+    bool borrows = may_borrow(waiters, waiter);
     struct bytes *args = take_arguments(waiter);
     struct command_call call = {
         .command = waiter->command,
@@ -666,10 +717,23 @@ static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes k
         .only_reads = waiters == waiters->storages->followers,
         .in_group = true, /* the unit ends behind all that are served */
         .serves = &key,
-        .undo = answer.needs_undo ? &undo : NULL,
+        .undo = answer.needs_undo || borrows ? &undo : NULL,
     };
+    struct deadline expiry = borrows ? loans_prepare(&call) : no_deadline;
     bool is_returned = run_or_return(&call);
+    const struct loan *loan =
+        borrows ? loans_lend(&call, expiry, !loans_is_proposer(call.storages->loans, call.origin))
+                : NULL;
     memory_release(args);
+    if (loan != NULL) {
+        if (reply_is_discarded(&answer.reply)) buffer_clear(&text);
+        set_lent(waiters, waiter, true);
+        tell_loan(waiters, waiter, buffer_bytes(&loan->note), buffer_bytes(&text));
+        buffer_clear(&text);
+        outbox_advance(outbox, letters_before);
+        return true;
+    }
+    if (undo.size == 0) buffer_clear(&undo);
     if (call.is_parked) {
         if (answer.reply.out != NULL) buffer_clear(answer.reply.out);
         return false;
@@ -727,25 +791,34 @@ static struct bytes group_of(const struct waiter *waiter) {
     return group;
 }
 
+/* Without `lent_through`, each push of a pipeline would visit all waiters of the earlier ones. */
+static struct wait_link *first_unlent(struct wait_key *key) {
+    struct wait_link *link = key->lent_through == NULL ? key->first : key->lent_through->next;
+    for (; link != NULL && link->waiter->is_lent; link = link->next)
+        key->lent_through = link;
+    return link;
+}
+
 /* Those who wait for a key of another type stay, but for those who need the key. */
 static void serve_key(struct waiters *waiters, struct wait_key *key) {
     struct wait_link *next;
     struct spent spent = {0};
-    for (struct wait_link *link = key->first; link != NULL; link = next) {
+    for (struct wait_link *link = first_unlent(key); link != NULL; link = next) {
         const struct item *item = keyspace_physical(waiters->storages, key->db, key_name(key));
         bool is_there = item != NULL && !keyspace_has_expired(waiters->storages, item);
         if (!is_there && key->needing == 0) return;
         next = link->next;
         struct waiter *waiter = link->waiter;
         bool fits = is_there && waiter->command->blocks_on == item_type(item);
-        if (!fits && !needs_key(waiter)) continue;
+        if ((!fits && !needs_key(waiter)) || waiter->is_lent) continue;
         if (UNLIKELY(waiters->silent_count > 0) && waiters_is_silent(waiters, waiter->origin))
             continue;
         struct bytes group = group_of(waiter);
         if (group.data != NULL && !waiter->retries && is_spent(&spent, group)) continue;
-        if (serve(waiters, waiter, key_name(key)))
+        bool is_served = serve(waiters, waiter, key_name(key));
+        if (is_served && !waiter->is_lent)
             remove_waiter(waiters, waiter);
-        else if (group.data != NULL)
+        else if (!is_served && group.data != NULL)
             spent.groups[spent.count++ % COUNT_OF(spent.groups)] = group;
     }
 }
@@ -766,6 +839,7 @@ static void serve_all(struct waiters *waiters) {
 
 /* Followers read what there is when the others have had theirs. */
 void waiters_serve(struct storages *storages) {
+    if (UNLIKELY(loans_are_recalled(storages->loans))) loans_return_recalled(storages);
     serve_all(storages->waiters);
     serve_all(storages->followers);
     storages->unit_serves = false;
@@ -826,6 +900,21 @@ void waiters_note_deaf(struct waiters *waiters, uint64_t origin, uint64_t client
     if (waiter != NULL) waiter->is_deaf = true;
 }
 
+void waiters_allow_loan(struct waiters *waiters, uint64_t origin, uint64_t client) {
+    struct waiter *waiter = find_client(waiters, origin, client);
+    if (waiter != NULL) waiter->borrows = true;
+}
+
+void waiters_end_loan(struct waiters *waiters, struct loan *loan, bool is_taken) {
+    struct waiter *waiter =
+        loan->has_waiter ? find_client(waiters, loan->origin, loan->client) : NULL;
+    if (is_taken)
+        loans_take(waiters->storages, loan);
+    else
+        loans_recall(waiters->storages, loan);
+    if (waiter != NULL) remove_waiter(waiters, waiter);
+}
+
 static uint32_t silent_place(const struct waiters *waiters, uint64_t origin) {
     uint32_t place = 0;
     while (place < waiters->silent_count && waiters->silent[place] != origin)
@@ -854,6 +943,8 @@ void waiters_set_silent(struct waiters *waiters, uint64_t origin, bool is_silent
     if (is_silent) {
         CHECK(waiters->silent_count < SILENT_MAX);
         waiters->silent[waiters->silent_count++] = origin;
+        for (struct waiter *waiter = waiters->first; waiter != NULL; waiter = waiter->next)
+            if (waiter->origin == origin) resume_waiting(waiters, waiter);
         return;
     }
     forget_silent(waiters, place);
@@ -873,6 +964,7 @@ void waiters_remove_origin(struct waiters *waiters, uint64_t origin) {
         next = waiter->next;
         if (waiter->origin == origin) remove_waiter(waiters, waiter);
     }
+    loans_recall_origin(waiters->storages, origin);
 }
 
 uint32_t waiters_count(const struct waiters *waiters) {
@@ -902,6 +994,7 @@ struct blocking_keys waiters_count_keys(const struct storages *storages) {
  * it is the default one. In front of the waiters stand the silent origins, each with its size as
  * well. A waiter that retries always has the user's number, and then its time-out. */
 enum { SAVED_FIELDS = 3 * 8 + 4 * 4 + 4, SAVED_SILENT = 8 };
+enum { SAVED_BORROWS = 0x40 }; /* in the byte of the protocol */
 
 static void save_silent(const struct waiters *waiters, struct buffer *out) {
     for (uint32_t i = 0; i < waiters->silent_count; i++) {
@@ -923,7 +1016,8 @@ static void save_waiter(const struct waiter *waiter, struct buffer *out) {
     buffer_append_u32(out, waiter->keys);
     buffer_append_u32(out, waiter->count);
     buffer_append_u32(out, size);
-    char rest[4] = {(char)waiter->db, (char)waiter->protocol};
+    char rest[4] = {(char)waiter->db,
+                    (char)(waiter->protocol | (waiter->borrows ? SAVED_BORROWS : 0))};
     store_u16(rest + 2, waiter->command->id);
     buffer_append(out, rest, sizeof(rest));
     buffer_append(out, waiter_arguments(waiter), arguments);
@@ -985,7 +1079,8 @@ static bool load_waiter(struct waiters *waiters, struct bytes saved) {
         .keys = load_u32(at + 28),
         .count = load_u32(at + 32),
         .db = (uint8_t)at[40],
-        .protocol = (uint8_t)at[41],
+        .protocol = (uint8_t)(at[41] & ~SAVED_BORROWS),
+        .borrows = (at[41] & SAVED_BORROWS) != 0,
         .command = storages_command(waiters->storages, load_u16(at + 42)),
     };
     struct bytes arguments = bytes_slice(saved, SAVED_FIELDS, SIZE_MAX);
@@ -1017,6 +1112,20 @@ bool waiters_load(struct waiters *waiters, struct bytes piece) {
     return true;
 }
 
+bool waiters_load_loans(struct waiters *waiters, struct bytes piece) {
+    struct loans *loans = waiters->storages->loans;
+    const struct loan *known = loans_newest(loans);
+    if (!loans_load(loans, piece)) return false;
+    for (const struct loan *loan = loans_newest(loans); loan != known; loan = loan->older) {
+        if (!loan->has_waiter) continue;
+        struct waiter *waiter = find_client(waiters, loan->origin, loan->client);
+        if (waiter == NULL || waiter->retries || !waiters_command_pops(waiter->command))
+            return false;
+        set_lent(waiters, waiter, true);
+    }
+    return true;
+}
+
 static void check_links(const struct waiters *waiters, const struct wait_key *key) {
     CHECK(key->first != NULL && !key->is_ready && !key->is_served);
     const struct wait_link *last = NULL;
@@ -1032,10 +1141,13 @@ void waiters_check(const struct waiters *waiters) {
     uint32_t count = 0, with_deadline = 0;
     for (const struct waiter *waiter = waiters->first; waiter != NULL; waiter = waiter->next) {
         count++;
-        with_deadline += waiter->deadline_ms != INT64_MAX;
+        with_deadline += is_in_heap(waiter);
+        const struct loans *loans = waiters->storages->loans;
+        CHECK(waiter->is_lent == (loans_of_waiter(loans, waiter->origin, waiter->client) != NULL));
         CHECK(waiter->links[0].key != NULL);
     }
     CHECK(count == table_size(waiters->clients) && with_deadline == waiters->heap_count);
+    CHECK(!loans_are_recalled(waiters->storages->loans));
     CHECK((waiters->storages->is_waited_for || count == 0) && waiters->ready_count == 0);
     for (uint32_t db = 0; db < STORAGES_DATABASES_MAX; db++) {
         uint32_t keys = waiters->keys[db] == NULL ? 0 : table_size(waiters->keys[db]);
@@ -1048,7 +1160,7 @@ uint32_t waiters_neglected(const struct waiters *waiters) {
     uint32_t count = 0;
     for (const struct waiter *waiter = waiters->first; waiter != NULL; waiter = waiter->next) {
         bool is_silent = waiters_is_silent(waiters, waiter->origin);
-        for (uint32_t i = 0; i < waiter->keys && !is_silent; i++) {
+        for (uint32_t i = 0; i < waiter->keys && !is_silent && !waiter->is_lent; i++) {
             const struct wait_key *key = waiter->links[i].key;
             const struct item *item =
                 key == NULL ? NULL : keyspace_physical(waiters->storages, key->db, key_name(key));
@@ -1094,6 +1206,7 @@ void waiters_run_unblock(struct command_call *call) {
         call->unblocked_client = (uint64_t)id;
         return;
     }
-    dismiss(waiters, waiter, how == UNBLOCK_WITH_ERROR ? REPLY_UNBLOCKED : NULL);
-    reply_integer(call->reply, 1);
+    bool is_served = waiter->is_lent;
+    if (!is_served) dismiss(waiters, waiter, how == UNBLOCK_WITH_ERROR ? REPLY_UNBLOCKED : NULL);
+    reply_integer(call->reply, !is_served);
 }

@@ -7,6 +7,9 @@
  *
  * A waiter's time-out is a moment of log time.
  *
+ * A pop in another origin's entry is only a loan (loans.h). The waiter is then *lent*: it keeps its
+ * place, but is neither served nor timed out until the loan ends.
+ *
  * Whoever only wants to read (XREAD) takes nothing from others. So he waits on his own node alone:
  * among its *followers*, who are served by the same steps, and are no part of the state.
  *
@@ -16,6 +19,7 @@
 #include "storages/core/keyspace/keyspace.h"
 #include "storages/core/structures/settings.h"
 
+struct loan;
 struct waiter;
 struct waiters;
 struct waiters *waiters_create(struct storages *storages);
@@ -95,12 +99,18 @@ bool waiters_first_key(const struct waiters *waiters, uint64_t origin, uint64_t 
 /* Nobody hears the answer any more, though the log does not say so yet: what this client is served
  * is to be given back. Without effect on the state. */
 void waiters_note_deaf(struct waiters *waiters, uint64_t origin, uint64_t client);
+/* The gateway of this remote client can take loans. Those of version 0.24 cannot. */
+void waiters_allow_loan(struct waiters *waiters, uint64_t origin, uint64_t client);
+/* The client's node takes the loan or declines it. In both cases the client is no longer blocked.
+ */
+void waiters_end_loan(struct waiters *waiters, struct loan *loan, bool is_taken);
 /* Nothing is heard of the origin: its clients keep their places and are passed over, until they are
- * served from what is there when it is heard again (at the unit's end). */
+ * served from what is there when it is heard again (at the unit's end). Their loans are recalled.
+ */
 void waiters_set_silent(struct waiters *waiters, uint64_t origin, bool is_silent);
 bool waiters_is_silent(const struct waiters *waiters, uint64_t origin);
 bool waiters_have_silent(const struct waiters *waiters);
-/* The client is gone, or all of the origin's are. */
+/* The client is gone, or all of the origin's are. Their loans are recalled. */
 void waiters_remove_client(struct waiters *waiters, uint64_t origin, uint64_t client);
 void waiters_remove_origin(struct waiters *waiters, uint64_t origin);
 uint32_t waiters_count(const struct waiters *waiters);
@@ -136,6 +146,8 @@ struct waiters_walk { /* zeroed: at the beginning */
 bool waiters_save(const struct waiters *waiters, struct waiters_walk *walk, struct buffer *out,
                   size_t bytes_max);
 bool waiters_load(struct waiters *waiters, struct bytes piece);
+/* loans_load(), after all waiters. */
+bool waiters_load_loans(struct waiters *waiters, struct bytes piece);
 void waiters_check(const struct waiters *waiters);
 /* How many wait for a key of their kind that is there: nobody does, between units, unless a key of
  * another type was written over by one that Redis tells nobody of (ZUNIONSTORE). For tests. */

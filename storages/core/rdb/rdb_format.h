@@ -129,6 +129,8 @@ enum {
 #define RDB_AUX_EDITS "hamok-edits"
 #define RDB_AUX_RENAMED "hamok-renamed"
 #define RDB_AUX_WAITERS "hamok-waiters"
+/* Popped elements that no client has got yet (loans.h). After the waiters. */
+#define RDB_AUX_LOANS "hamok-loans"
 #define RDB_AUX_EMITTER "hamok-emitter"
 #define RDB_AUX_SCRIPT "hamok-script"
 #define RDB_AUX_EVAL_SCRIPT "hamok-eval-script"

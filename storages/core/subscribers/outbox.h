@@ -42,7 +42,16 @@ enum letter_kind {
     LETTER_READ,    /* its own client was shown the key `channel` */
     LETTER_SLOTS,   /* the slots of the struct slot_range in `channel` have moved */
     LETTER_USERS,   /* always told: the user `channel` was made, changed or deleted */
+    /* For a blocked client again; it is last because the numbers are on the wire. In place of UNDO
+     * and ANSWER: `channel` is the note of a loan (loans.h), with its undo only for a remote
+     * origin, and `text` is the answer, which waits until the loan is taken. Both are empty if the
+     * loan was recalled and the client is blocked as before. */
+    LETTER_LOAN,
 };
+
+static inline bool letter_is_news(enum letter_kind kind) {
+    return kind >= LETTER_CHANGED && kind <= LETTER_USERS;
+}
 
 struct letter {
     uint64_t origin, client; /* for whom */

@@ -8,7 +8,7 @@ import pytest
 from harness.checks import check, expect
 from harness.client_loads import MB
 from harness.connection import Connection
-from harness.memory_limits import fill, limited_shards, pipeline
+from harness.memory_limits import exhaust, fill, limited_shards, pipeline
 from harness.process import suspend
 from harness.waits import await_fact
 
@@ -222,3 +222,23 @@ def test_full_shard(place):
             for line in "LPOP {a} 9", "BLMPOP 0 1 {a} LEFT COUNT 9":
                 check("OOM" in client.ask(line), f"{line} is refused")
             expect(client.ask("LLEN {a}"), 4, "the other jobs")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("pop", ["LPOP {a}", "BLPOP {a} 0"])
+def test_gateway_that_fills_while_its_pop_is_in_flight(pop):
+    size = 20 * MB
+    with limited_shards([NODE_MB], [1024]) as ((gateway,), owner), Connection(gateway.standalone) as worker:
+        store(owner, "RPUSH {a}", size)
+        expect(worker.ask("INCR {a}n"), 1, "the gateway has an origin")
+        suspend(owner[0])
+        try:
+            worker.send(*pop.split())
+            with Connection(gateway) as client:
+                fill(client, lambda _: ["RPUSH", "{b}ballast", b"b" * 60000], 20)
+                exhaust(client, "{b}ballast")
+        finally:
+            owner[0].process.send_signal(signal.SIGCONT)
+        (reply,) = large_parts(worker.read())
+        check(reply == size or "OOM" in reply, f"the reply: {reply}")
+        expect(owner.do("LLEN", "{a}"), 0 if reply == size else 1, "the job")

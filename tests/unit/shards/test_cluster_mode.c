@@ -178,7 +178,7 @@ Test(cluster_mode, unblocks_the_clients_that_it_forbids) {
     end();
 }
 
-/* The element was served before the switch, and its node gives it back after it. */
+/* The element was served before the switch, and returns after it. */
 static void give_back_to_another_database(uint32_t level) {
     begin_at(level);
     struct box_client *gone = connect_to(follower, 2), *pusher = connect_to(leader, 2);
@@ -189,7 +189,7 @@ static void give_back_to_another_database(uint32_t level) {
     box_client_close(&box, gone);
     box.starved[follower] = false;
     replica_box_run(&box, SECOND);
-    cr_assert_eq(replica_statistics(box.replicas[follower])->given_back, 1);
+    cr_assert_eq(replica_statistics(box.replicas[follower])->given_back, level < LEVEL_OF_LOANS);
     exchange(pusher, "LLEN k\r\n" OFF "LLEN k\r\n", OTHER_DATABASE OK ":1\r\n");
     box_client_close(&box, pusher);
     end();

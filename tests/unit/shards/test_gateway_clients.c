@@ -469,9 +469,9 @@ Test(gateway, an_element_for_a_departed_client_is_put_back) {
     EXPECT(CALL(B, BYTES("LLEN"), BYTES("b")), ":0");
     replica_client_departs(gateway, worker->box->session, DEPARTURE_HUNG_UP);
     heal();
-    AWAIT(is_ending(worker));
     EXPECT(after(SECOND, worker), "");
     EXPECT(ask(client, "LLEN b\r\n"), ":1");
+    leave(worker);
     cr_expect_not(replica_gateway_has_blocked(gateway));
 }
 

@@ -166,7 +166,7 @@ Test(remote_deliveries, a_gateway_that_is_heard_again_gets_only_what_fits) {
 /* A follower with a low limit becomes the leader before the gateway has the results. */
 Test(remote_deliveries, no_node_drops_them_for_its_own_limit) {
     begin(3);
-    struct client *waiting = block(connect_to(A, true), "BLPOP b 0\r\n");
+    struct client *waiting = block(connect_to(A, true), "BLMOVE b {b}taken LEFT LEFT 0\r\n");
     report(B, AMPLE_BYTES);
     uint32_t leader = shard_box_leader(&box, B);
     for (uint32_t node = 1; node <= 3; node++) {

@@ -217,7 +217,7 @@ Test(messages, are_validated) {
     struct letter letter = {.kind = LETTER_MESSAGE};
     letter_put(&letter, &out);
     cr_expect(letter_read(buffer_bytes(&out), &letter));
-    out.data[0] = LETTER_USERS + 1;
+    out.data[0] = LETTER_LOAN + 1;
     cr_expect_not(letter_read(buffer_bytes(&out), &letter));
     buffer_clear(&out);
 }

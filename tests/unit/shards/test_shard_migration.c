@@ -139,16 +139,21 @@ Test(shard_migration, a_broadcast_client_drops_its_cache_once, .init = begin, .f
     EXPECT(received(), ">2 $10 invalidate _");
 }
 
-/* The client's node learns only after GIVE that the client was served. */
+/* The client's node learns only after GIVE that its own push has served the client. */
 Test(shard_migration, an_element_that_is_given_back_too_late_is_dropped, .fini = end) {
     shard_box_begin(&box, 2, 3);
     shard_box_meet_all(&box);
     uint32_t node = shard_box_leader(&box, A) % 3 + 1;
     client = replica_box_client(&box.groups[A], node);
     EXPECT(ask("BLPOP {b}l 0\r\n"), "");
+    struct box_client *producer = replica_box_client(&box.groups[A], node);
+    box.groups[A].starved[node] = true;
+    box_client_send(&box.groups[A], producer, "RPUSH {b}l x\r\n");
+    shard_box_run(&box, 10 * MS);
     box.groups[A].cut[node] = true;
+    box.groups[A].starved[node] = false;
     close_client();
-    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RPUSH"), BYTES("{b}l"), BYTES("x")), ":1");
+    box_client_close(&box.groups[A], producer);
     shard_box_migrate(&box, A, B, moving);
     box.groups[A].cut[node] = false;
     AWAIT(replica_statistics(box.groups[A].replicas[node])->given_back == 1);

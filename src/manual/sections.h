@@ -181,7 +181,8 @@
         "shards work in parallel.")                                                                \
     DIRECTIVE(STANDALONE_SPLIT,                                                                    \
         "Whether a standalone client's MGET, MSET, DEL, UNLINK, EXISTS and TOUCH may have keys "   \
-        "in several slots. Such a command is atomic in each shard, but not as a whole.")           \
+        "in several slots if there are several shards. Such a command is atomic in each shard, "   \
+        "but not as a whole.")                                                                     \
     DIRECTIVE(CLUSTER_PRECHECK,                                                                    \
         "Whether this node counts the commands that a standalone port would refuse or split in "   \
         "a cluster of several shards. RAFT PRECHECK shows them.")                                  \

@@ -12,6 +12,7 @@
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/memory_admission.h"
 #include "src/replica/session/tracking.h"
+#include "src/replica/shards/relay.h"
 #include "src/replica/source/source_apply.h"
 #include "src/replica/state/request_record.h"
 #include "storages/core/command/restrictions.h"
@@ -402,6 +403,9 @@ static bool run_command(struct apply *apply, const struct command_record *record
     /* Report its results. */
     count_command(replica, command, &call, digest_before);
     if (session != NULL) replica->statistics.error_replies += call.caught;
+    if (UNLIKELY(command->id == ID_PUBLISH) && session != NULL && session->is_standalone &&
+        reply->out == &session->output)
+        relay_await_count(replica, session, before.bytes);
     if (!in_transaction) apply_deliver(apply);
     if (is_guarded) apply_finish_blocking(apply, &call, record, &undo);
     if (session == NULL) {

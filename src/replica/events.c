@@ -2,6 +2,7 @@
 #include "src/replica/consensus/fullest_member.h"
 #include "src/replica/consensus/smallest_member.h"
 #include "src/replica/node_internal.h"
+#include "src/replica/shards/relay.h"
 
 /* Committed entries can arrive faster than this node stores or applies them: from a source, while
  * it catches up, or while a snapshot holds its apply. */
@@ -110,6 +111,8 @@ static enum error receive_packet(struct replica *replica, uint32_t from, struct 
         return replica_receive_halt(replica, from, body);
     case PACKET_SETTLED:
         return settling_receive(replica, from, body);
+    case PACKET_RELAYED:
+        return relay_receive_packet(replica, body);
     case PACKET_SKIPS:
         return replica_receive_skips(replica, body);
     case PACKET_SNAPSHOT_ASK:

@@ -146,6 +146,8 @@ replica_sources = files(
   'shards/meeting.c',
   'shards/messages.c',
   'shards/relay.c',
+  'shards/relay_counts.c',
+  'shards/relay_receiving.c',
   'shards/reports.c',
   'shards/settling.c',
   'shards/statuses.c',

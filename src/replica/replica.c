@@ -46,7 +46,8 @@ void replica_config_defaults(struct replica_config *config) {
                    .step_timeout_us = 2 * 1000 * 1000,
                    .job_timeout_us = 60 * 1000 * 1000,
                    .hold_us = 5 * 1000 * 1000,
-                   .sparse_bytes = 1 << 20},
+                   .sparse_bytes = 1 << 20,
+                   .relay_bytes = 64 << 20},
     };
 }
 

@@ -62,7 +62,8 @@ bool relay_accepts(const struct storages *storages, const struct shard_record *s
            sender->status.level >= LEVEL_OF_REMOVED_RELAY;
 }
 
-struct relay_batch relay_entry_accept(struct storages *storages, struct bytes entry) {
+struct relay_batch relay_entry_accept(struct storages *storages, struct bytes entry,
+                                      uint8_t *index) {
     const struct relay_batch none = {0};
     struct shard_state *state = storages_shards(storages);
     struct wire wire = {.rest = entry};
@@ -71,13 +72,57 @@ struct relay_batch relay_entry_accept(struct storages *storages, struct bytes en
     wire_require(&wire, wire_u8(&wire) == SHARD_ENTRY_RELAY);
     wire_copy(&wire, &id, sizeof(id));
     if (state == NULL || wire.is_malformed || !relay_batch_read(wire.rest, &batch)) return none;
-    uint8_t index = shard_state_find(state, &id);
-    if (index == SHARD_NOBODY || index == SHARD_SELF) return none;
-    struct shard_record *sender = &state->records[index];
+    *index = shard_state_find(state, &id);
+    if (*index == SHARD_NOBODY || *index == SHARD_SELF) return none;
+    struct shard_record *sender = &state->records[*index];
     relay_batch_skip(&batch, relay_delivered(sender));
     if (batch.count == 0 || !relay_accepts(storages, sender)) return none;
     sender->relay_term = batch.first.term;
     sender->relay_serial = batch.first.serial + batch.count - 1;
     storages_mix_digest(storages, sender->relay_serial);
     return batch;
+}
+
+bool relay_is_entry(const struct storages *storages, struct bytes entry) {
+    uint8_t kind = entry.size == 0 ? 0 : (uint8_t)entry.data[0];
+    return kind == SHARD_ENTRY_RELAY ||
+           ((kind == SHARD_ENTRY_RELAY_GAP || kind == SHARD_ENTRY_RELAYED) &&
+            storages_level(storages) >= LEVEL_OF_LASTING_RELAY);
+}
+
+/* The first serial follows from the log index. It is therefore above those that the group has used
+ * in this term at a lower feature level, or before it left its cluster and joined it again. */
+struct relay_position relay_number_message(struct shard_state *state, uint64_t term,
+                                           uint64_t index) {
+    enum { SERIAL_BITS_PER_ENTRY = 20 };
+    struct shard_record *own = &state->records[SHARD_SELF];
+    if (own->relay_serial == 0) {
+        own->relay_serial = index << SERIAL_BITS_PER_ENTRY;
+        for (uint32_t i = SHARD_SELF + 1; i < state->record_count; i++)
+            state->records[i].acknowledged_serial = own->relay_serial;
+    }
+    own->relay_term = term;
+    return (struct relay_position){term, ++own->relay_serial};
+}
+
+void relay_acknowledgement_put(const struct shard_id *id, uint64_t serial, struct buffer *entry) {
+    if (entry->size == 0) wire_put_u8(entry, SHARD_ENTRY_RELAYED);
+    buffer_append(entry, id, sizeof(*id));
+    buffer_append_u64(entry, serial);
+}
+
+void relay_entry_acknowledge(struct storages *storages, struct bytes entry) {
+    struct shard_state *state = storages_shards(storages);
+    struct wire wire = {.rest = entry};
+    wire_require(&wire, wire_u8(&wire) == SHARD_ENTRY_RELAYED && state != NULL);
+    while (wire.rest.size > 0 && !wire.is_malformed) {
+        struct shard_id id;
+        wire_copy(&wire, &id, sizeof(id));
+        uint64_t serial = wire_u64(&wire);
+        uint8_t index = wire.is_malformed ? SHARD_NOBODY : shard_state_find(state, &id);
+        if (index != SHARD_NOBODY && index != SHARD_SELF &&
+            serial > state->records[index].acknowledged_serial &&
+            serial <= state->records[SHARD_SELF].relay_serial)
+            state->records[index].acknowledged_serial = serial;
+    }
 }

@@ -8,9 +8,13 @@
  *
  * A batch, which is also part of MESSAGE_RELAY:
  *
- *      8  the term of the sending leader
- *      8  the serial number of the first message; that leader counts from 1
- *         up to RELAY_MESSAGES_MAX messages: a channel and a text, each with 4 bytes of size */
+ *      8  the term of the entries that have published the messages
+ *      8  the serial number of the first message
+ *         up to RELAY_MESSAGES_MAX messages: a channel and a text, each with 4 bytes of size
+ *
+ * From LEVEL_OF_LASTING_RELAY on, there are two more entries. SHARD_ENTRY_RELAY_GAP has no body,
+ * and disconnects the subscribers. SHARD_ENTRY_RELAYED is in the sender's log, and has pairs of a
+ * shard's id and the serial that it has acknowledged (8). */
 #pragma once
 
 #include "storages/shards/shard_entries.h"
@@ -24,6 +28,10 @@ struct relay_position {
 
 static inline bool relay_is_after(struct relay_position a, struct relay_position b) {
     return a.term != b.term ? a.term > b.term : a.serial > b.serial;
+}
+
+static inline struct relay_position relay_before(struct relay_position position) {
+    return (struct relay_position){position.term, position.serial - 1};
 }
 
 /* Of the last message from that shard that was delivered here. */
@@ -61,5 +69,19 @@ bool relay_accepts(const struct storages *storages, const struct shard_record *s
 
 /* The first half of the apply: returns the messages that were not delivered before, and records
  * them as delivered. The caller must publish them all. There are none if the entry is malformed, or
- * if its sender is unknown or not accepted. */
-struct relay_batch relay_entry_accept(struct storages *storages, struct bytes entry);
+ * if its sender is unknown or not accepted. Otherwise *index is that of the sender's record. */
+struct relay_batch relay_entry_accept(struct storages *storages, struct bytes entry,
+                                      uint8_t *index);
+
+/* Whether a SHARD entry is one of the three, and allowed at the feature level. */
+bool relay_is_entry(const struct storages *storages, struct bytes entry);
+
+/* Counts a message that the entry with this term and index publishes, and returns its position.
+ * Requires LEVEL_OF_LASTING_RELAY. */
+struct relay_position relay_number_message(struct shard_state *state, uint64_t term,
+                                           uint64_t index);
+
+/* Adds a pair to a SHARD_ENTRY_RELAYED, which it begins if `entry` is empty. */
+void relay_acknowledgement_put(const struct shard_id *id, uint64_t serial, struct buffer *entry);
+/* The apply of that entry. It ignores what is malformed. */
+void relay_entry_acknowledge(struct storages *storages, struct bytes entry);

@@ -39,6 +39,10 @@ enum shard_entry_kind {
 
     SHARD_ENTRY_CUT = 30, /* cut_entry.h */
 
+    /* relay_entry.h; not for shard_entry_apply() */
+    SHARD_ENTRY_RELAY_GAP = 35,
+    SHARD_ENTRY_RELAYED,
+
     /* balance_entries.h */
     SHARD_ENTRY_GOAL = 40, /* a drained shard's id or zeros, and the next goal with a size (4) */
     SHARD_ENTRY_ORDER,     /* the order's round, and the ranges of its job */

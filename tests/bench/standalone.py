@@ -71,7 +71,7 @@ def set_order(clusters, order):
 def open_ports(clusters):
     for node in nodes_of(clusters):
         (node.standalone_port,) = servers.free_ports(1)
-        node.ask("CONFIG", "SET", "standalone-port", node.standalone_port)
+        node.ask("CONFIG", "SET", "standalone-port", node.standalone_port, "standalone-split", "yes")
 
 
 @contextlib.contextmanager

@@ -34,7 +34,9 @@ static void run_shards_command(const struct shard_apply *apply, struct bytes bod
 
 /* A digest takes much longer than an entry, so only the last entry is checked with one. */
 static void run_entry(struct shard_apply *apply, struct bytes body, bool is_last) {
-    struct relay_batch batch = relay_entry_accept(apply->storages, body);
+    uint8_t sender;
+    relay_entry_acknowledge(apply->storages, body);
+    struct relay_batch batch = relay_entry_accept(apply->storages, body, &sender);
     while (batch.count > 0)
         (void)relay_batch_take(&batch);
     const struct shard_state *state = storages_shards(apply->storages);

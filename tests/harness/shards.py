@@ -96,10 +96,13 @@ class Group(nodes.Members):
 class Shards:
     """`with Shards(program, [3, 1]) as groups:` starts groups of these sizes. Unless `meet` is false, the others join
     the first, which keeps all slots. With `spread`, the slots are divided as even_ranges() does. Each size
-    includes that many `witnesses`. With `standalone`, Connection(node.standalone) reaches a standalone port."""
+    includes that many `witnesses`. With `standalone`, Connection(node.standalone) reaches a standalone port,
+    which splits commands unless `split` is false."""
 
-    def __init__(self, program, sizes, arguments=(), meet=True, spread=False, witnesses=0, standalone=False):
-        arguments = ["--cluster-enabled", "yes", "--raft-secret", SECRET, *arguments]
+    def __init__(self, program, sizes, arguments=(), meet=True, spread=False, witnesses=0, standalone=False,
+                 split=True):
+        splitting = ["--standalone-split", "yes"] if standalone and split else []
+        arguments = ["--cluster-enabled", "yes", "--raft-secret", SECRET, *splitting, *arguments]
         self.clusters = [nodes.Cluster(program, size, arguments, witnesses, standalone) for size in sizes]
         self.groups = [Group(cluster.nodes) for cluster in self.clusters]
         self.should_meet, self.should_spread = meet, spread

@@ -958,7 +958,7 @@ static bool ask_as_standalone(struct world *world, struct client *client, struct
         return true;
     }
     bool splits = standalone_has_client(world, index) &&
-                  !standalone_choices(world)->gateway.refuses_splits && world_chance(world, 60);
+                  standalone_choices(world)->gateway.allows_splits && world_chance(world, 60);
     if (splits) ask_split(world, client, out);
     return splits;
 }
@@ -1267,11 +1267,13 @@ void clients_bytes_at_node(struct world *world, struct event *event) {
 
 void clients_output(struct world *world, struct session *session) {
     struct connection *connection = session->owner;
-    if (session->output.size == 0) return;
-    struct chunk *chunk = chunk_create(session->output.size);
-    memcpy(chunk->data, session->output.data, session->output.size);
-    chunk->used = session->output.size;
-    session->output.size = 0;
+    size_t size = session_sendable_size(session);
+    if (size == 0) return;
+    struct chunk *chunk = chunk_create(size);
+    memcpy(chunk->data, session->output.data, size);
+    chunk->used = size;
+    buffer_consume(&session->output, size);
+    if (session->awaited_counts.size > 0) session->output_bytes += size;
     uint64_t at_us = world->now_us + world_between(world, 30, 300);
     if (at_us < connection->to_client_us) at_us = connection->to_client_us;
     connection->to_client_us = at_us;
@@ -1400,6 +1402,8 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
         fine = client->is_subscribed || dialogue_certainly_not(value);
         if (client->is_subscribed && channels_are_used(world->coordinator))
             channels_note_subscription(world, client->connection);
+        else if (client->is_subscribed)
+            relay_note_subscription(world, client->connection);
         break;
     case WAITING_SHARDED:
         fine = channels_take(world, waiting.operation, value);

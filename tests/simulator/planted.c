@@ -112,6 +112,7 @@ const struct planted_bug planted_bugs[] = {
     {"change-twice", "catalog", IN_SHARDS(CHANGE_TWICE), .seeds_max = 200},
     {"take-without-room", "handover", IN_SHARDS(TAKE_WITHOUT_ROOM), .seeds_max = 300},
     {"keep-channels", "handover", IN_SHARDS(KEEP_CHANNELS), .seeds_max = 120},
+    {"silent-gap", "handover", IN_SHARDS(SILENT_GAP), .seeds_max = 60},
     {"mark-after-hold", "cuts", IN_SHARDS(MARK_AFTER_HOLD), .seeds_max = 300},
     {"mark-early", "cuts", IN_SHARDS(MARK_EARLY), .seeds_max = 100},
     {"held-while-giving", "cuts", IN_SHARDS(HELD_WHILE_GIVING), .seeds_max = 30},

@@ -48,6 +48,7 @@ class Upgrade:
             node.command[0] = self.server
             if node.standalone is None:
                 node.add_standalone_port()
+                node.command += ["--standalone-split", "yes"]
             group.restart(node)
             self.count_as_cluster_client(f"after the upgrade of {node.address}")
         for node in group:
@@ -83,6 +84,20 @@ class Upgrade:
             expect([client.ask("SELECT 0"), client.ask("AUTH reader pw"), client.do("GET", KEYS[-1])],
                    ["+OK", "+OK", str(self.counts[KEYS[-1]])], "a user that the release has created")
             check(shards.is_error(client.do("INCR", KEYS[-1]), "-NOPERM"), "its permissions")
+
+    def publish(self):
+        """Each message arrives once and in order, whichever versions its shards have."""
+        readers = [Connection(group[-1].standalone) for group in self.groups]
+        for reader in readers:
+            expect(reader.ask("SUBSCRIBE news"), ["subscribe", "news", 1], "SUBSCRIBE")
+        for group in self.groups:
+            texts = [f"{group[0].address} {number}" for number in range(3)]
+            for text in texts:
+                check(shards.do(group[0].standalone, "PUBLISH", "news", text) >= 1, "PUBLISH")
+            for reader in readers:
+                expect([reader.read()[-1] for _ in texts], texts, "the messages")
+        for reader in readers:
+            reader.close()
 
     def use_all_ports(self):
         for group in self.groups:
@@ -120,6 +135,7 @@ def test_upgrade_of_gateways():
         for group in groups:
             upgrade.upgrade(group)
             upgrade.use_all_ports()
+            upgrade.publish()
         check(all(nodes.equal_states(group) for group in groups), "equal digests")
 
 

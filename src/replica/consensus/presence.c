@@ -85,6 +85,8 @@ uint32_t replica_packet_protocol(const struct replica_packet *packet) {
         return LEVEL_OF_REPLICATION;
     case PACKET_SETTLED:
         return LEVEL_OF_SHARDS;
+    case PACKET_RELAYED:
+        return LEVEL_OF_LASTING_RELAY;
     case PACKET_CAPACITY:
         return LEVEL_OF_MEMORY;
     case PACKET_FREE_MEMORY:

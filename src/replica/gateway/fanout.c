@@ -13,8 +13,8 @@ struct fanout_row {
 
 static bool is_split(struct replica *replica, const struct request *request,
                      bool has_several_slots) {
-    return has_several_slots && !replica->config.shards.gateway.refuses_splits &&
-           split_command_of(request->command) != NULL;
+    (void)replica;
+    return has_several_slots && split_command_of(request->command) != NULL;
 }
 
 static const struct fanout_row rows[] = {

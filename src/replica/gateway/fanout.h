@@ -60,6 +60,9 @@ void fanout_tend_route(struct replica *replica, const struct route *route);
 
 /* --- the fan-outs ----------------------------------------------------------------------------- */
 
+/* split.c */
+extern const char split_refusal[];
+bool split_is_refused(const struct replica *replica, const struct request *request);
 struct fanout *split_create(struct replica *replica, const struct request *request);
 
 /* walks.c */

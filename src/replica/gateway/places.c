@@ -99,6 +99,8 @@ static struct finding place_of(struct replica *replica, const struct session *se
     /* Only MIGRATE is node-local and has keys. Its reads and its deletion go through the gateway.
      */
     if (!command_is_node_local(command)) finding = place_of_keys(replica, request, request->db);
+    if (finding.refusal == several_slots && split_is_refused(replica, request))
+        return (struct finding){PLACE_LOCAL, split_refusal};
     if (fanout_is_needed(replica, request, finding.refusal == several_slots))
         return (struct finding){.place = PLACE_FANOUT};
     /* Only the gateway can bring a script's text to this node's shard. */

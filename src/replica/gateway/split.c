@@ -1,7 +1,8 @@
 /* split.c: MGET, MSET, DEL and the like with keys of several slots (split_commands.h).
  *
  * Each shard gets one command with its keys, which is atomic there. The keys of a part that was
- * returned are divided again, by the owners that are known then. */
+ * returned are divided again, by the owners that are known then. Without standalone-split, such a
+ * command is accepted only while there is one shard, so that it is atomic as a whole. */
 #include "base/memory.h"
 #include "base/number.h"
 #include "src/replica/gateway/fanout.h"
@@ -23,6 +24,17 @@ struct split {
     struct buffer values;
     struct split_key keys[];
 };
+
+const char split_refusal[] =
+    "CROSSSLOT Keys in request don't hash to the same slot: give them the same hash tag, as in "
+    "{user1}.a and {user1}.b, or set 'standalone-split yes' if the command need not be atomic";
+
+/* The slots decide, and not their owners, because a rebalance must not break a program. */
+bool split_is_refused(const struct replica *replica, const struct request *request) {
+    const struct shard_state *shards = storages_shards(replica->storages);
+    return !replica->config.shards.gateway.allows_splits && shards != NULL &&
+           split_command_of(request->command) != NULL && shard_state_count_listed(shards) > 1;
+}
 
 /* --- collecting ------------------------------------------------------------------------------- */
 
@@ -152,6 +164,11 @@ static bool step_split(struct fanout *fanout, struct fanout_step *step) {
         return true;
     }
     const struct unit *failed = collect_parts(split, step->parts);
+    /* A second shard may have joined since the command was admitted. */
+    if (failed == NULL && !split->has_run && split_is_refused(step->replica, step->request)) {
+        reply_error(step->reply, split_refusal);
+        return true;
+    }
     if (failed == NULL && add_parts(split, step)) return false;
     if (failed != NULL)
         reply_failure(split, failed, step);

@@ -73,10 +73,10 @@ static size_t arriving_bytes(const struct session *session) {
 static size_t session_bytes(const struct session *session) {
     const struct session_memory *own = &session->memory;
     const struct buffer *buffers[] = {
-        &session->input,         &session->output,       &session->answer,
-        &session->multi,         &session->group_cases,  &session->own,
-        &session->name,          &session->library_name, &session->library_version,
-        &session->remote_watches};
+        &session->input,          &session->output,        &session->answer,
+        &session->multi,          &session->group_cases,   &session->own,
+        &session->name,           &session->library_name,  &session->library_version,
+        &session->remote_watches, &session->awaited_counts};
     size_t bytes = sizeof(*session) + reply_queue_memory(&session->queue) +
                    request_memory(&session->parser) + own->watch_bytes + own->topic_bytes +
                    own->prefix_bytes + own->gateway_bytes +

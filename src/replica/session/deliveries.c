@@ -21,7 +21,7 @@ void session_deliver(struct replica *replica, struct session *session,
     bool is_slow = session->output.size > 0;
     if (is_slow && INJECTED(replica->config.planted, REPLICA_PLANTED_DROP_NEWS)) return;
     /* A client that has lost its permissions stays subscribed until its connection is closed. */
-    bool is_silent = session->login.is_killed;
+    bool is_silent = session->login.is_killed || session->has_missed_message;
     struct reply reply = session_begin_reply(replica, session, session->protocol, is_silent);
     letter_reply(&reply, letter);
     session_end_reply(replica, session, &reply);

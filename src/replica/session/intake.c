@@ -235,7 +235,7 @@ void session_write(struct replica *replica, struct session *session,
         .count = request->count - 1,
     };
     fields.flags |= session_memory_flag(session, request->command) | request_touch_flag(request);
-    if (UNLIKELY(session->is_standalone)) fields.flags |= standalone_span_flag(replica, request);
+    if (UNLIKELY(session->is_standalone)) fields.flags |= standalone_span_flag(request);
 
     session_push_write(replica, session, request);
     /* The client's later commands must not overtake one that blocks. */

@@ -25,6 +25,7 @@ void session_let_go(struct session *session) {
     buffer_clear(&session->input);
     buffer_clear(&session->output);
     buffer_clear(&session->answer);
+    buffer_clear(&session->awaited_counts);
     buffer_clear(&session->multi);
     buffer_clear(&session->group_cases);
     buffer_clear(&session->own);

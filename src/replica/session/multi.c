@@ -121,7 +121,7 @@ void multi_append_record(struct replica *replica, struct session *session,
         .count = request->count - 1,
     };
     fields.flags |= session_memory_flag(session, request->command) | request_touch_flag(request);
-    if (UNLIKELY(session->is_standalone)) fields.flags |= standalone_span_flag(replica, request);
+    if (UNLIKELY(session->is_standalone)) fields.flags |= standalone_span_flag(request);
     batch_append(replica->proposer.open, &fields, request->args + 1, NULL);
 }
 

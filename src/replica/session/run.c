@@ -30,7 +30,7 @@ static bool refuses_standalone(struct replica *replica, struct session *session,
         session->watch_is_hit = true;
         return false;
     }
-    if (standalone_span_flag(replica, request) != 0)
+    if (standalone_span_flag(request) != 0)
         return replica_slots_refuse_spanning(replica, session, request, reply);
     return replica_slots_refuse(replica, session, request, reply);
 }

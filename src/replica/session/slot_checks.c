@@ -315,9 +315,9 @@ static bool refuse_elsewhere(struct replica *replica, struct session *session,
     return true;
 }
 
-uint8_t standalone_span_flag(const struct replica *replica, const struct request *request) {
-    bool splits = !replica->config.shards.gateway.refuses_splits && may_be_split(request);
-    return splits || covers_all_slots(request->command, request->db) ? RECORD_MAY_SPAN_SLOTS : 0;
+uint8_t standalone_span_flag(const struct request *request) {
+    bool may_span = may_be_split(request) || covers_all_slots(request->command, request->db);
+    return may_span ? RECORD_MAY_SPAN_SLOTS : 0;
 }
 
 bool replica_slots_refuse_spanning(struct replica *replica, struct session *session,

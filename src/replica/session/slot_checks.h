@@ -45,7 +45,7 @@ static inline struct verdict check_slots(struct replica *replica, struct session
  * then. Returns RECORD_MAY_SPAN_SLOTS for the records of both kinds. It does so at any feature
  * level, because a node that has just started may not know the cluster's yet: see
  * replica_seal_batch(). */
-uint8_t standalone_span_flag(const struct replica *replica, const struct request *request);
+uint8_t standalone_span_flag(const struct request *request);
 
 /* The functions below require cluster mode. */
 

@@ -5,6 +5,7 @@
 #include "src/replica/session/session_internal.h"
 #include "src/replica/shards/relay.h"
 #include "src/replica/shards/shards_internal.h"
+#include "storages/shards/relay_entry.h"
 
 struct shard_links *shards_links(struct replica *replica) {
     if (replica->shard_links == NULL)
@@ -54,7 +55,8 @@ bool shards_are_led(const struct replica *replica) {
 /* Other shards act on these entries, so even a single node with a lazy `appendfsync` must not lose
  * them. Otherwise a power failure would take whole slots, and not just the last writes. */
 static bool needs_sync(const struct replica *replica, struct bytes entry) {
-    return entry.data[0] != SHARD_ENTRY_RELAY && replica->config.sync_shared == JOURNAL_SYNC_ALWAYS;
+    return !relay_is_entry(replica->storages, entry) &&
+           replica->config.sync_shared == JOURNAL_SYNC_ALWAYS;
 }
 
 /* The entries that end a step are small and few, so they may use the reserve of a full disk. */
@@ -86,7 +88,7 @@ void shards_append_portion(const struct replica *replica, struct buffer *entry) 
 
 void shards_apply_entry(struct replica *replica, const struct entry_header *header,
                         struct bytes body) {
-    if (body.size > 0 && body.data[0] == SHARD_ENTRY_RELAY) {
+    if (relay_is_entry(replica->storages, body)) {
         storages_mix_digest(replica->storages, header->body_hash);
         relay_apply(replica, body);
         return;
@@ -147,6 +149,17 @@ static void end_subscribers_if_forgotten(struct replica *replica, const struct s
         session_end_subscriber(replica, table_at(replica->sessions, i));
 }
 
+/* A shard that is given up may have messages that will never arrive. */
+static void end_subscribers_if_lost(struct replica *replica, const struct shard_state *state) {
+    uint32_t count = 0;
+    for (const struct shard_record *record = state->records + SHARD_SELF + 1;
+         record < state->records + state->record_count; record++)
+        count += record->standing == STANDING_LOST ||
+                 (shard_is_forgotten(record) && record->is_unreachable);
+    if (count > replica->shard_links->lost_count) relay_end_subscribers(replica);
+    replica->shard_links->lost_count = count;
+}
+
 static void adopt_listeners(struct replica *replica, const struct shard_state *state) {
     struct shard_links *links = replica->shard_links;
     bool had_gateways = links->had_gateways;
@@ -157,7 +170,7 @@ static void adopt_listeners(struct replica *replica, const struct shard_state *s
 
 void shards_tend(struct replica *replica) {
     const struct shard_state *state = state_to_tend(replica);
-    if (UNLIKELY(replica->shard_relay != NULL)) relay_tend(replica);
+    if (UNLIKELY(state != NULL || replica->shard_relay != NULL)) relay_tend(replica);
     if (LIKELY(state == NULL && replica->shard_links == NULL)) return;
     struct shard_links *links = shards_links(replica);
     adopt_listeners(replica, state);
@@ -168,6 +181,7 @@ void shards_tend(struct replica *replica) {
     if (state->revision == links->revision && replica->now.now_us < links->due_us) return;
     links->revision = state->revision;
     links->due_us = replica->now.now_us + replica->config.shards.retry_us / 2;
+    end_subscribers_if_lost(replica, state);
     if (!shards_are_led(replica)) return;
     if (state->claims.is_joining) {
         joining_tend(replica);

@@ -1,37 +1,28 @@
-/* relay.c: see relay.h.
+/* relay.c: the queue of this shard's messages, and their way to the other shards.
  *
- * The leader numbers the messages that it applies and keeps them in one queue for all other shards.
- * Each shard has one batch in flight, so a batch cannot overtake an earlier one that is still
- * wanted. If no acknowledgement comes, the leader sends empty batches as probes, and repeats the
- * messages only when a probe is answered. A slow or dead shard therefore causes no further copies.
+ * Every node keeps the messages that it applies in one queue for all other shards, so a new leader
+ * continues where the last one stopped. Each shard has one batch in flight, so a batch cannot
+ * overtake an earlier one that is still wanted. If no acknowledgement comes, the leader sends empty
+ * batches as probes, and repeats the messages only when a probe is answered. A slow or dead shard
+ * therefore causes no further copies.
  *
- * MESSAGE_RELAY is a ticket (8 bytes) and a batch (relay_entry.h). MESSAGE_RELAYED is that ticket
- * and the position of the last message that need not be sent again. One more byte follows if a
- * large message has just found no memory there. Older versions ignore it.
- *
- * All state here belongs to one term of this node's leadership. The serials are the replica's,
- * because they must not restart when the group leaves its cluster and joins it again in one term.
- */
-#include "src/replica/shards/relay.h"
-
+ * Below LEVEL_OF_LASTING_RELAY, only the leader numbers and keeps the messages, for one term. */
 #include "base/memory.h"
 #include "src/replica/consensus/large_entries.h"
-#include "src/replica/session/session_internal.h"
-#include "storages/core/keyspace/publish.h"
-#include "storages/shards/relay_entry.h"
+#include "src/replica/shards/relay_internal.h"
 
 enum {
-    MESSAGE_BYTES_MAX = 32 << 20, /* channel and text; a larger message is not relayed */
+    MESSAGE_BYTES_MAX = 32 << 20, /* channel and text; a larger message leaves a gap */
     BATCH_BYTES = 2 << 20,        /* a batch is larger only if it has a single message */
-    BACKLOG_BYTES = 64 << 20,
     UNREACHABLE_BACKLOG_BYTES = 1 << 20,
-    BACKLOG_US = 10 * 1000 * 1000,
+    PATIENCE_REPORTS = 2, /* without an acknowledgement, before replies stop waiting for a shard */
 };
 
-/* Consecutive messages, within the limits of a batch. */
+/* Consecutive messages of one term, within the limits of a batch. */
 struct segment {
     struct segment *next;
-    uint64_t serial; /* of its first message */
+    struct relay_position first;
+    bool is_lasting; /* its serials are the replicated ones */
     uint64_t offset; /* the memory of all earlier segments */
     uint64_t created_us;
     uint32_t count;
@@ -39,37 +30,27 @@ struct segment {
     struct buffer messages;
 };
 
-/* What is sent to one shard. */
-struct outgoing {
-    struct segment *first; /* the oldest that it has not acknowledged, or NULL */
-    uint64_t ticket;       /* of the batch in flight and its probes; 0: there is none */
-    uint64_t sent_us;
-    uint64_t redirected_us; /* that of the shard's link at that time */
-};
+static const struct shard_record *record_of(const struct replica *replica, uint32_t index) {
+    return &storages_shards(replica->storages)->records[index];
+}
 
-/* What has come from one shard. */
-struct incoming {
-    struct relay_position accepted; /* proposed, or found to have no subscriber */
-    uint64_t index;                 /* of the last entry proposed for it */
-    bool owes_answer;
-    uint64_t ticket;
-    struct shard_envelope request; /* without its body */
-};
+static struct relay_position position_after(const struct segment *segment) {
+    return (struct relay_position){segment->first.term, segment->first.serial + segment->count};
+}
 
-struct relay_peer {
-    struct shard_id id; /* a record may be reused for another shard */
-    struct outgoing out;
-    struct incoming in;
-};
+static struct relay_position last_position(const struct segment *segment) {
+    return relay_before(position_after(segment));
+}
 
-struct shard_relay {
-    uint64_t term;
-    uint64_t last_ticket;
-    struct segment *open;   /* takes the messages of this iteration; not in the queue yet */
-    struct segment *newest; /* NULL: the queue is empty */
-    uint64_t end_offset;
-    struct relay_peer peers[SHARD_RECORDS_MAX]; /* by the index of the record */
-};
+static bool continues(const struct segment *segment, struct relay_position next) {
+    return next.term == segment->first.term && next.serial == position_after(segment).serial;
+}
+
+static uint64_t acknowledged_by(const struct replica *replica, uint32_t index) {
+    uint64_t heard = replica->shard_relay->peers[index].out.acknowledged;
+    uint64_t logged = record_of(replica, index)->acknowledged_serial;
+    return heard > logged ? heard : logged;
+}
 
 /* --- the queue -------------------------------------------------------------------------------- */
 
@@ -89,31 +70,57 @@ static uint32_t pop_segment(struct shard_relay *relay, struct outgoing *out) {
     return count;
 }
 
-static void drop_backlog(struct replica *replica, struct outgoing *out) {
-    while (out->first != NULL)
-        replica->statistics.publish_relay_dropped += pop_segment(replica->shard_relay, out);
+static void drop_segment(struct replica *replica, struct outgoing *out) {
+    uint32_t count = pop_segment(replica->shard_relay, out);
+    if (replica->leading) replica->statistics.publish_relay_dropped += count;
 }
 
-static void limit_backlog(struct replica *replica, struct outgoing *out,
-                          const struct shard_record *record) {
+static void drop_backlog(struct replica *replica, struct outgoing *out) {
+    while (out->first != NULL)
+        drop_segment(replica, out);
+}
+
+static void trim_backlog(struct replica *replica, uint32_t index) {
     struct shard_relay *relay = replica->shard_relay;
-    uint64_t limit = record->is_unreachable ? UNREACHABLE_BACKLOG_BYTES : BACKLOG_BYTES;
-    while (out->first != NULL && (relay->end_offset - out->first->offset > limit ||
-                                  replica_has_waited(replica, out->first->created_us, BACKLOG_US)))
-        replica->statistics.publish_relay_dropped += pop_segment(relay, out);
+    struct outgoing *out = &relay->peers[index].out;
+    while (out->first != NULL && out->first->is_lasting &&
+           last_position(out->first).serial <= acknowledged_by(replica, index))
+        (void)pop_segment(relay, out);
+    uint64_t limit = replica->config.shards.relay_bytes;
+    if (record_of(replica, index)->is_unreachable && limit > UNREACHABLE_BACKLOG_BYTES)
+        limit = UNREACHABLE_BACKLOG_BYTES;
+    while (out->first != NULL &&
+           (relay->end_offset - out->first->offset > limit ||
+            replica_has_waited(replica, out->first->created_us, replica->config.silence_us)))
+        drop_segment(replica, out);
+}
+
+static void clear_outgoing(struct replica *replica, struct outgoing *out) {
+    drop_backlog(replica, out);
+    buffer_clear(&out->counts);
+    *out = (struct outgoing){.progress_us = replica->now.now_us};
+}
+
+static void clear_incoming(struct incoming *in) {
+    buffer_clear(&in->held);
+    *in = (struct incoming){0};
+}
+
+static void clear_peer(struct replica *replica, struct relay_peer *peer) {
+    clear_outgoing(replica, &peer->out);
+    clear_incoming(&peer->in);
+    buffer_clear(&peer->delivered);
 }
 
 /* A forgotten shard has no subscribers, so nothing is sent to it. It may still publish. */
-static struct relay_peer *find_peer(struct replica *replica, uint32_t index) {
-    const struct shard_record *record = &storages_shards(replica->storages)->records[index];
+struct relay_peer *relay_peer(struct replica *replica, uint32_t index) {
+    const struct shard_record *record = record_of(replica, index);
     struct relay_peer *peer = &replica->shard_relay->peers[index];
-    bool is_replaced = !shard_id_equal(&peer->id, &record->id);
-    if (is_replaced || shard_is_forgotten(record)) {
-        drop_backlog(replica, &peer->out);
-        peer->out = (struct outgoing){0};
-    }
-    if (is_replaced || !relay_accepts(replica->storages, record))
-        *peer = (struct relay_peer){.id = record->id};
+    if (!shard_id_equal(&peer->id, &record->id) || !relay_accepts(replica->storages, record))
+        clear_peer(replica, peer);
+    else if (shard_is_forgotten(record))
+        clear_outgoing(replica, &peer->out);
+    peer->id = record->id;
     return peer;
 }
 
@@ -121,15 +128,18 @@ static void enqueue_open_segment(struct replica *replica) {
     const struct shard_state *state = storages_shards(replica->storages);
     struct shard_relay *relay = replica->shard_relay;
     struct segment *segment = relay->open;
+    if (segment == NULL) return;
     relay->open = NULL;
     buffer_trim(&segment->messages);
     segment->offset = relay->end_offset;
     relay->end_offset += sizeof(*segment) + segment->messages.capacity;
     for (uint32_t i = SHARD_SELF + 1; i < state->record_count; i++) {
-        struct relay_peer *peer = find_peer(replica, i);
+        struct outgoing *out = &relay_peer(replica, i)->out;
         if (shard_is_forgotten(&state->records[i])) continue;
-        limit_backlog(replica, &peer->out, &state->records[i]);
-        if (peer->out.first == NULL) peer->out.first = segment;
+        trim_backlog(replica, i);
+        if (acknowledged_by(replica, i) + 1 >= segment->first.serial)
+            out->progress_us = replica->now.now_us;
+        if (out->first == NULL) out->first = segment;
         segment->readers++;
     }
     if (segment->readers == 0) {
@@ -140,28 +150,51 @@ static void enqueue_open_segment(struct replica *replica) {
     relay->newest = segment;
 }
 
-void relay_destroy(struct replica *replica) {
+static void drop_queue(struct replica *replica) {
     struct shard_relay *relay = replica->shard_relay;
-    if (relay == NULL) return;
     for (uint32_t i = 0; i < SHARD_RECORDS_MAX; i++)
         drop_backlog(replica, &relay->peers[i].out);
     if (relay->open != NULL) segment_destroy(relay->open);
+    relay->open = NULL;
+}
+
+void relay_destroy(struct replica *replica) {
+    struct shard_relay *relay = replica->shard_relay;
+    if (relay == NULL) return;
+    drop_queue(replica);
+    for (uint32_t i = 0; i < SHARD_RECORDS_MAX; i++)
+        clear_peer(replica, &relay->peers[i]);
+    buffer_clear(&relay->waiting);
     memory_release(relay);
     replica->shard_relay = NULL;
 }
 
-static bool is_current(const struct replica *replica) {
-    return replica->leading && replica->shard_relay->term == replica->leading_term &&
-           storages_shards(replica->storages) != NULL;
+static void begin_term(struct replica *replica, uint64_t term) {
+    struct shard_relay *relay = replica->shard_relay;
+    relay->term = term;
+    relay->logged_index = relay->unlogged_us = 0;
+    enqueue_open_segment(replica);
+    for (uint32_t i = 0; i < SHARD_RECORDS_MAX; i++) {
+        struct outgoing *out = &relay->peers[i].out;
+        clear_incoming(&relay->peers[i].in);
+        out->ticket = 0;
+        while (out->first != NULL && !out->first->is_lasting)
+            drop_segment(replica, out);
+    }
 }
 
-/* Requires that this node leads a shard. */
-static struct shard_relay *open_relay(struct replica *replica) {
-    if (replica->shard_relay != NULL && is_current(replica)) return replica->shard_relay;
-    relay_destroy(replica);
-    replica->shard_relay = memory_allocate_zeroed(sizeof(struct shard_relay));
-    replica->shard_relay->term = replica->leading_term;
-    return replica->shard_relay;
+struct shard_relay *relay_open(struct replica *replica) {
+    if (replica->shard_relay == NULL)
+        replica->shard_relay = memory_allocate_zeroed(sizeof(struct shard_relay));
+    struct shard_relay *relay = replica->shard_relay;
+    /* The state has been replaced, for example by a snapshot. */
+    if (UNLIKELY(relay->last_serial != record_of(replica, SHARD_SELF)->relay_serial)) {
+        drop_queue(replica);
+        relay->last_serial = record_of(replica, SHARD_SELF)->relay_serial;
+    }
+    uint64_t term = replica->leading ? replica->leading_term : 0;
+    if (UNLIKELY(relay->term != term)) begin_term(replica, term);
+    return relay;
 }
 
 static uint32_t count_other_shards(const struct shard_state *state) {
@@ -171,38 +204,73 @@ static uint32_t count_other_shards(const struct shard_state *state) {
     return count;
 }
 
-void relay_published(void *context, struct bytes channel, struct bytes text) {
-    struct replica *replica = context;
-    /* An earlier leader may have relayed an entry of its term, however long ago. */
-    if (!replica->leading || replica->applied_term != replica->leading_term) return;
-    if (replica->config.shards.list_members == NULL) return;
-    size_t size = channel.size + text.size;
+static void append_message(struct replica *replica, struct relay_position position, bool is_lasting,
+                           struct relay_message message) {
+    struct shard_relay *relay = replica->shard_relay;
+    size_t size = message.channel.size + message.text.size;
     if (UNLIKELY(size > MESSAGE_BYTES_MAX)) {
-        replica->statistics.publish_relay_dropped +=
-            count_other_shards(storages_shards(replica->storages));
+        if (replica->leading)
+            replica->statistics.publish_relay_dropped +=
+                count_other_shards(storages_shards(replica->storages));
         return;
     }
-    struct shard_relay *relay = open_relay(replica);
-    if (relay->open != NULL && (relay->open->count == RELAY_MESSAGES_MAX ||
-                                relay->open->messages.size + size > BATCH_BYTES))
+    if (relay->open != NULL &&
+        (relay->open->count == RELAY_MESSAGES_MAX ||
+         relay->open->messages.size + size > BATCH_BYTES || !continues(relay->open, position)))
         enqueue_open_segment(replica);
     if (relay->open == NULL) {
         relay->open = memory_allocate(sizeof(struct segment));
-        *relay->open = (struct segment){.serial = replica->relay_serial + 1,
-                                        .created_us = replica->now.now_us};
+        *relay->open = (struct segment){
+            .first = position, .is_lasting = is_lasting, .created_us = replica->now.now_us};
     }
-    relay_message_put((struct relay_message){channel, text}, &relay->open->messages);
+    relay_message_put(message, &relay->open->messages);
     relay->open->count++;
-    replica->relay_serial++;
+}
+
+void relay_published(void *context, struct bytes channel, struct bytes text) {
+    struct replica *replica = context;
+    struct relay_message message = {channel, text};
+    bool has_links = replica->config.shards.list_members != NULL;
+    if (storages_level(replica->storages) >= LEVEL_OF_LASTING_RELAY) {
+        if (has_links) (void)relay_open(replica);
+        struct relay_position position = relay_number_message(
+            storages_shards(replica->storages), replica->applied_term, replica->applied_index);
+        if (!has_links) return;
+        replica->shard_relay->last_serial = position.serial;
+        append_message(replica, position, true, message);
+    } else if (has_links && replica->leading && replica->applied_term == replica->leading_term) {
+        /* An earlier leader may have relayed the entries of its term, however long ago. */
+        (void)relay_open(replica);
+        struct relay_position position = {replica->applied_term, ++replica->relay_serial};
+        append_message(replica, position, false, message);
+    }
 }
 
 /* --- sending ---------------------------------------------------------------------------------- */
 
+/* Where the next batch begins. Without a backlog it is empty, and only reports a gap. */
+static struct relay_position next_position(const struct replica *replica,
+                                           const struct outgoing *out) {
+    if (out->first != NULL) return out->first->first;
+    const struct shard_record *own = record_of(replica, SHARD_SELF);
+    return (struct relay_position){own->relay_term, own->relay_serial + 1};
+}
+
+static bool has_gap(const struct replica *replica, uint32_t index) {
+    const struct outgoing *out = &replica->shard_relay->peers[index].out;
+    return (out->first == NULL || out->first->is_lasting) &&
+           acknowledged_by(replica, index) + 1 < next_position(replica, out).serial &&
+           !shard_is_forgotten(record_of(replica, index));
+}
+
 static struct buffer *send_empty_batch(struct replica *replica, uint8_t shard,
                                        struct outgoing *out) {
+    uint64_t flags = 0;
+    if (storages_level(replica->storages) >= LEVEL_OF_LASTING_RELAY)
+        flags = TICKET_COUNTS | (has_gap(replica, shard) ? TICKET_GAP : 0);
     struct buffer *body = shards_send(replica, shard, MESSAGE_RELAY);
-    buffer_append_u64(body, out->ticket);
-    relay_position_put((struct relay_position){replica->leading_term, out->first->serial}, body);
+    buffer_append_u64(body, out->ticket | flags);
+    relay_position_put(next_position(replica, out), body);
     out->sent_us = replica->now.now_us;
     out->redirected_us = shards_link(replica, shard)->redirected_us;
     return body;
@@ -217,161 +285,177 @@ static void send_batch(struct replica *replica, uint8_t shard, struct outgoing *
         size += segment->messages.size;
         if (segment != out->first && (count > RELAY_MESSAGES_MAX || size > BATCH_BYTES)) break;
         buffer_append_bytes(body, buffer_bytes(&segment->messages));
+        if (segment->next != NULL && !continues(segment, segment->next->first)) break;
     }
 }
 
-static uint64_t next_send_us(const struct replica *replica, const struct outgoing *out) {
-    if (out->first == NULL) return UINT64_MAX;
+static uint64_t next_send_us(const struct replica *replica, uint32_t index) {
+    const struct outgoing *out = &replica->shard_relay->peers[index].out;
+    if (out->first == NULL && !has_gap(replica, index)) return UINT64_MAX;
     return out->ticket == 0 ? 0 : out->sent_us + replica->config.shards.retry_us;
 }
 
+/* A shard below LEVEL_OF_LASTING_RELAY does not answer a batch if it has one of a later term. */
+static void drop_unanswerable(struct replica *replica, uint8_t shard, struct outgoing *out) {
+    const struct shard_status *status = &record_of(replica, shard)->status;
+    while (status->is_known && status->level < LEVEL_OF_LASTING_RELAY && out->first != NULL &&
+           out->first->first.term < record_of(replica, SHARD_SELF)->relay_term)
+        drop_segment(replica, out);
+}
+
 static void tend_outgoing(struct replica *replica, uint8_t shard, struct outgoing *out) {
-    limit_backlog(replica, out, &storages_shards(replica->storages)->records[shard]);
-    if (out->first == NULL) return;
+    uint64_t due_us = next_send_us(replica, shard);
     bool is_redirected = out->redirected_us != shards_link(replica, shard)->redirected_us;
-    if (replica->now.now_us < next_send_us(replica, out) && !is_redirected) return;
+    if (due_us == UINT64_MAX || (replica->now.now_us < due_us && !is_redirected)) return;
     if (out->ticket == 0) {
         send_batch(replica, shard, out);
         return;
     }
+    if (!is_redirected) drop_unanswerable(replica, shard, out);
     shards_try_next_node(replica, shard);
     (void)send_empty_batch(replica, shard, out);
 }
 
-static void take_answer(struct replica *replica, struct outgoing *out, uint64_t ticket,
-                        struct relay_position done, bool lacks_room) {
-    struct shard_relay *relay = replica->shard_relay;
-    if (done.term != relay->term) return;
-    bool is_lost = out->first != NULL && ticket == out->ticket && out->first->serial > done.serial;
-    /* Each repetition would hold up the link, and the later messages until they expire. */
-    if (is_lost && lacks_room && out->first->messages.size > LARGE_PACKET_BYTES)
-        replica->statistics.publish_relay_dropped += pop_segment(relay, out);
-    while (out->first != NULL && out->first->serial + out->first->count - 1 <= done.serial)
-        replica->statistics.publish_relayed += pop_segment(relay, out);
-    if (ticket == out->ticket) out->ticket = 0;
-}
+/* --- acknowledgements ------------------------------------------------------------------------- */
 
-/* --- receiving -------------------------------------------------------------------------------- */
-
-/* Under the lease, this node knows every subscription that has been confirmed. */
-static bool has_no_subscriber(struct replica *replica, struct relay_batch batch) {
-    if (replica->config.read_mode != REPLICA_READ_LEASE || !replica_may_read_at_once(replica))
-        return false;
-    const struct emitter *emitter = storages_emitter(replica->storages);
-    while (batch.count > 0)
-        if (emitter_may_deliver(emitter, relay_batch_take(&batch).channel)) return false;
+static bool raise_acknowledged(const struct replica *replica, struct outgoing *out,
+                               uint64_t serial) {
+    if (serial <= out->acknowledged) return false;
+    out->acknowledged = serial;
+    out->progress_us = replica->now.now_us;
     return true;
 }
 
-/* The limits of the disk apply as they do to a batch of commands. */
-static bool propose(struct replica *replica, struct relay_peer *peer,
-                    const struct relay_batch *batch) {
-    if (batch->messages.size > replica->disk_space.batch_max || journal_is_full(replica->journal) ||
-        disk_space_seal_us(replica) > replica->now.now_us)
-        return false;
-    struct buffer entry = {0};
-    relay_entry_put(&peer->id, batch, &entry);
-    disk_space_sealed(replica, entry.size);
-    peer->in.index = shards_propose_buffer(replica, &entry);
-    return true;
-}
-
-/* A change of users does not wait for a forgotten shard, which learns of it only from a report. */
-static bool has_outdated_users(const struct shard_state *state, const struct shard_record *sender) {
-    return shard_is_forgotten(sender) &&
-           catalog_version_compare(sender->status.catalog_content, state->catalog.head.content) < 0;
-}
-
-/* A batch that cannot be proposed now gets no answer. The sender's next probe does. */
-static void take_batch(struct replica *replica, const struct shard_envelope *envelope,
-                       struct relay_peer *peer, uint64_t ticket, struct relay_batch batch) {
-    struct incoming *in = &peer->in;
-    const struct shard_state *state = storages_shards(replica->storages);
-    const struct shard_record *sender = &state->records[envelope->sender];
-    if (!relay_accepts(replica->storages, sender) || has_outdated_users(state, sender)) return;
-    struct relay_position delivered = relay_delivered(sender);
-    struct relay_position before = {batch.first.term, batch.first.serial - 1};
-    if (relay_is_after(delivered, in->accepted)) in->accepted = delivered;
-    if (batch.first.term < in->accepted.term) return; /* from a former leader */
-    /* The sender has given up the messages before this batch, or has their acknowledgement. */
-    if (relay_is_after(before, in->accepted)) in->accepted = before;
-    relay_batch_skip(&batch, in->accepted);
-    if (batch.count > 0) {
-        if (!has_no_subscriber(replica, batch) && !propose(replica, peer, &batch)) return;
-        in->accepted.serial = batch.first.serial + batch.count - 1;
+static void tell_followers(struct replica *replica, const struct relay_peer *peer,
+                           struct bytes runs) {
+    const struct members *members = raft_members(replica->raft);
+    for (uint32_t i = 0; i < members->count; i++) {
+        uint32_t node = members->at[i].id;
+        if (node == replica->config.raft.id || (replica_witnesses(replica) & 1u << node) != 0)
+            continue;
+        struct replica_packet *packet = packet_create(node, true, PACKET_RELAYED);
+        buffer_append(&packet->head, &peer->id, sizeof(peer->id));
+        buffer_append_u64(&packet->head, peer->out.acknowledged);
+        buffer_append_bytes(&packet->head, runs);
+        replica_send(replica, packet, 0);
     }
-    in->owes_answer = true;
-    in->ticket = ticket;
-    in->request = *envelope;
-    in->request.body = BYTES("");
 }
 
-static bool may_answer(const struct replica *replica, const struct incoming *in) {
-    return in->owes_answer && in->index <= replica->applied_index;
+enum error relay_receive_packet(struct replica *replica, struct bytes body) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    struct wire wire = {.rest = body};
+    struct shard_id id;
+    wire_copy(&wire, &id, sizeof(id));
+    uint64_t serial = wire_u64(&wire);
+    wire_require(&wire, serial <= INT64_MAX);
+    if (wire.is_malformed) return ERROR_MALFORMED;
+    uint8_t index = state == NULL ? SHARD_NOBODY : shard_state_find(state, &id);
+    if (index == SHARD_NOBODY || index == SHARD_SELF) return ERROR_NONE;
+    (void)relay_open(replica);
+    struct outgoing *out = &relay_peer(replica, index)->out;
+    if (!relay_counts_merge(&out->counts, wire.rest)) return ERROR_MALFORMED;
+    (void)raise_acknowledged(replica, out, serial);
+    return ERROR_NONE;
 }
 
-static void answer(struct replica *replica, struct incoming *in) {
-    struct buffer *body = shards_answer(replica, &in->request, MESSAGE_RELAYED);
-    buffer_append_u64(body, in->ticket);
-    relay_position_put(in->accepted, body);
-    if (replica->now.now_us < replica->free_memory.lacks_room_until_us) buffer_append_byte(body, 1);
-    in->owes_answer = false;
+static bool take_answer(struct replica *replica, const struct shard_envelope *envelope) {
+    struct wire wire = {.rest = envelope->body};
+    uint64_t ticket = wire_u64(&wire) & ~(TICKET_COUNTS | TICKET_GAP);
+    struct relay_position done = {.term = wire_u64(&wire)};
+    done.serial = wire_u64(&wire);
+    bool lacks_room = wire.rest.size > 0 && wire_u8(&wire) != 0;
+    struct shard_relay *relay = relay_open(replica);
+    struct relay_peer *peer = relay_peer(replica, envelope->sender);
+    struct outgoing *out = &peer->out;
+    if (wire.is_malformed || !relay_counts_merge(&out->counts, wire.rest)) return false;
+    if (done.term > relay->term) return true; /* This node no longer leads. */
+    enqueue_open_segment(replica);
+
+    /* Each repetition would hold up the link, and the later messages until they expire. */
+    if (out->first != NULL && ticket == out->ticket && relay_is_after(out->first->first, done) &&
+        lacks_room && out->first->messages.size > LARGE_PACKET_BYTES)
+        drop_segment(replica, out);
+    uint64_t serial = 0;
+    while (out->first != NULL && !relay_is_after(last_position(out->first), done)) {
+        if (out->first->is_lasting) serial = last_position(out->first).serial;
+        replica->statistics.publish_relayed += pop_segment(relay, out);
+    }
+    struct relay_position before = relay_before(next_position(replica, out));
+    if (has_gap(replica, envelope->sender) && !relay_is_after(before, done)) serial = before.serial;
+    if (raise_acknowledged(replica, out, serial)) tell_followers(replica, peer, wire.rest);
+    if (ticket == out->ticket) out->ticket = 0;
+    return true;
 }
 
 bool relay_receive(struct replica *replica, const struct shard_envelope *envelope) {
-    struct wire wire = {.rest = envelope->body};
-    uint64_t ticket = wire_u64(&wire);
-    struct relay_batch batch = {0};
-    struct relay_position done = {0};
-    if (envelope->kind == MESSAGE_RELAY) {
-        if (wire.is_malformed || !relay_batch_read(wire.rest, &batch)) return false;
-    } else {
-        done.term = wire_u64(&wire);
-        done.serial = wire_u64(&wire);
-        if (wire.is_malformed) return false;
-    }
-    (void)open_relay(replica);
-    struct relay_peer *peer = find_peer(replica, envelope->sender);
-    if (envelope->kind == MESSAGE_RELAY)
-        take_batch(replica, envelope, peer, ticket, batch);
-    else
-        take_answer(replica, &peer->out, ticket, done, wire.rest.size > 0);
-    return true;
+    return envelope->kind == MESSAGE_RELAY ? relay_take_batch(replica, envelope)
+                                           : take_answer(replica, envelope);
 }
 
-/* Delivers after each message, so that the outbox never holds messages times subscribers. */
-void relay_apply(struct replica *replica, struct bytes entry) {
-    for (struct relay_batch batch = relay_entry_accept(replica->storages, entry);
-         batch.count > 0;) {
-        struct relay_message message = relay_batch_take(&batch);
-        if (emitter_publish(replica->storages, message.channel, message.text) > 0)
-            replica_deliver(replica);
+/* Otherwise a node that restarts would take acknowledged messages for a gap, or repeat them. */
+static void log_acknowledgements(struct replica *replica) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    struct shard_relay *relay = replica->shard_relay;
+    if (relay->logged_index > replica->applied_index) return;
+    bool is_due = relay->unlogged_us != 0 &&
+                  replica->now.now_us - relay->unlogged_us >= replica->config.shards.report_us;
+    if (is_due) relay->unlogged_us = 0;
+    struct buffer entry = {0};
+    for (uint32_t i = SHARD_SELF + 1; i < state->record_count; i++) {
+        const struct relay_peer *peer = &relay->peers[i];
+        if (peer->out.acknowledged <= state->records[i].acknowledged_serial) continue;
+        if (is_due)
+            relay_acknowledgement_put(&peer->id, peer->out.acknowledged, &entry);
+        else if (relay->unlogged_us == 0)
+            relay->unlogged_us = replica->now.now_us;
     }
+    if (entry.size > 0) relay->logged_index = shards_propose_buffer(replica, &entry);
 }
 
 /* --- timers ----------------------------------------------------------------------------------- */
 
+/* The last message whose receivers are known in all shards that are worth waiting for. */
+static uint64_t counted_serial(const struct replica *replica) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    uint64_t serial = UINT64_MAX, patience_us = PATIENCE_REPORTS * replica->config.shards.report_us;
+    for (uint32_t i = SHARD_SELF + 1; i < state->record_count && !replica->stopping; i++) {
+        const struct shard_record *record = &state->records[i];
+        uint64_t progress_us = replica->shard_relay->peers[i].out.progress_us;
+        if (!shard_is_forgotten(record) && acknowledged_by(replica, i) < serial &&
+            !replica_has_waited(replica, progress_us, patience_us))
+            serial = acknowledged_by(replica, i);
+    }
+    return serial;
+}
+
 void relay_tend(struct replica *replica) {
-    if (!is_current(replica)) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    if (state == NULL || replica->config.shards.list_members == NULL) {
+        if (replica->shard_relay != NULL) relay_complete_replies(replica, UINT64_MAX);
         relay_destroy(replica);
         return;
     }
+    if (replica->shard_relay == NULL && state->records[SHARD_SELF].relay_serial == 0) return;
+    struct shard_relay *relay = relay_open(replica);
     shards_note_term(replica);
-    if (replica->shard_relay->open != NULL) enqueue_open_segment(replica);
-    for (uint32_t i = SHARD_SELF + 1; i < storages_shards(replica->storages)->record_count; i++) {
-        struct relay_peer *peer = find_peer(replica, i);
-        if (may_answer(replica, &peer->in)) answer(replica, &peer->in);
-        tend_outgoing(replica, (uint8_t)i, &peer->out);
+    enqueue_open_segment(replica);
+    for (uint32_t i = SHARD_SELF + 1; i < state->record_count; i++) {
+        struct relay_peer *peer = relay_peer(replica, i);
+        trim_backlog(replica, i);
+        if (replica->leading) relay_tend_incoming(replica, peer);
+        if (shards_are_led(replica)) tend_outgoing(replica, (uint8_t)i, &peer->out);
     }
+    if (shards_are_led(replica)) log_acknowledgements(replica);
+    if (relay->waiting.size > 0) relay_complete_replies(replica, counted_serial(replica));
 }
 
 uint64_t relay_deadline_us(const struct replica *replica) {
     const struct shard_relay *relay = replica->shard_relay;
-    if (relay == NULL || !is_current(replica)) return UINT64_MAX;
+    if (relay == NULL) return UINT64_MAX;
     uint64_t deadline = relay->open != NULL ? 0 : UINT64_MAX;
     for (uint32_t i = SHARD_SELF + 1; i < storages_shards(replica->storages)->record_count; i++) {
-        const struct relay_peer *peer = &relay->peers[i];
-        uint64_t due_us = may_answer(replica, &peer->in) ? 0 : next_send_us(replica, &peer->out);
+        if (relay_incoming_is_due(replica, &relay->peers[i].in)) return 0;
+        uint64_t due_us = shards_are_led(replica) ? next_send_us(replica, i) : UINT64_MAX;
         if (due_us < deadline) deadline = due_us;
     }
     return deadline;

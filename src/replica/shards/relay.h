@@ -5,15 +5,21 @@
 
 /* The apply has run a PUBLISH; see struct publish_relay. The context is the replica. */
 void relay_published(void *context, struct bytes channel, struct bytes text);
+/* Directly after that, if its reply is at `mark` in the session's output. The output from there on
+ * is withheld until the receivers in other shards have been added to it. */
+void relay_await_count(struct replica *replica, struct session *session, size_t mark);
 
 /* MESSAGE_RELAY or MESSAGE_RELAYED from a known shard; false if it is malformed. Requires
  * shards_are_led(). */
 bool relay_receive(struct replica *replica, const struct shard_envelope *envelope) MUST_USE;
-/* SHARD_ENTRY_RELAY, on every node. */
+enum error relay_receive_packet(struct replica *replica, struct bytes body) MUST_USE;
+/* On every node. Requires relay_is_entry(). */
 void relay_apply(struct replica *replica, struct bytes entry);
+/* Disconnects this node's subscribers of channels and patterns, who may have missed a message. */
+void relay_end_subscribers(struct replica *replica);
 
-/* At the end of an event-loop iteration: sends batches and acknowledgements. Requires that
- * `shard_relay` is not NULL. */
+/* At the end of an event-loop iteration, on every node: sends batches and acknowledgements, and
+ * completes replies. */
 void relay_tend(struct replica *replica);
-uint64_t relay_deadline_us(const struct replica *replica);
+uint64_t relay_deadline_us(const struct replica *replica); /* of a leader */
 void relay_destroy(struct replica *replica);

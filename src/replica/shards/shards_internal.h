@@ -209,8 +209,9 @@ struct shard_links {
     uint64_t term;             /* in which this node leads; 0: it does not */
     uint64_t serial, news;     /* of the last report; a hash of what others should hear at once */
     uint64_t inherit_index;
-    bool was_forgotten; /* this shard, at the last look */
-    bool had_gateways;  /* likewise: standalone clients could reach other shards */
+    bool was_forgotten;  /* this shard, at the last look */
+    bool had_gateways;   /* likewise: standalone clients could reach other shards */
+    uint32_t lost_count; /* likewise: other shards that were given up */
     struct shard_link at[SHARD_RECORDS_MAX];
     struct shard_export export;
     struct shard_measuring measuring;

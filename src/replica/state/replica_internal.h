@@ -516,7 +516,7 @@ struct replica {
     /* Written by: shards/ */
     struct shard_links *shard_links;
     struct shard_relay *shard_relay;
-    uint64_t relay_serial; /* of the last message for other shards (shards/relay.c) */
+    uint64_t relay_serial; /* of the last message below LEVEL_OF_LASTING_RELAY (relay.c) */
 
     /* Written by: remote/, apply/remote.c, state/replica_state.c */
     struct remote *remote; /* serves the gateways of all shards */
@@ -620,6 +620,7 @@ enum packet_kind {
     PACKET_UNSYNCED = 70,  /* the sender acknowledges entries without a sync (durability.c) */
     PACKET_PROFILE = 80,   /* the sender's client addresses; the driver writes and reads it */
     PACKET_SETTLED = 90,   /* index, changes: no write from before them is in flight (settling.c) */
+    PACKET_RELAYED = 95,   /* another shard has acknowledged messages (shards/relay_internal.h) */
     PACKET_CAPACITY = 100, /* the sender's struct member_memory (smallest_member.h) */
     PACKET_FREE_MEMORY,    /* the sender's struct free_memory_report (fullest_member.h) */
     PACKET_CATCH_UP = 105, /* the progress of a node that is catching up (catch_up.c) */

@@ -127,6 +127,12 @@ struct multi_logins {
     struct login running;    /* what was decided for the command that runs now */
 };
 
+/* A reply of PUBLISH that lacks the receivers in other shards: shards/relay_counts.c. */
+struct awaited_count {
+    uint64_t position; /* in all output, as `output_bytes` counts it */
+    uint64_t serial;   /* of its message */
+};
+
 /* "Written by" names the owners of the fields after it, which tests/purity/owners.py enforces. */
 /* session/write_order.c: the wait of the commands up to `input_bytes` that publish. */
 struct session_order {
@@ -258,6 +264,10 @@ struct session {
     /* Written by: state/task.c, shards/catalog_wait.c */
     struct task *task; /* of the command that waits for its reply (task.h); or NULL */
 
+    /* Written by: shards/ */
+    struct buffer awaited_counts; /* of struct awaited_count; see session_sendable_size() */
+    bool has_missed_message;      /* so it gets no later one before its connection ends */
+
     /* Written by: search/ */
     struct session_queries queries;
 
@@ -274,10 +284,24 @@ static inline void session_end(struct session *session, enum session_ending how)
     if (how > session->ending) session->ending = (uint8_t)how;
 }
 
+/* The position of the first byte of `output`. */
+static inline uint64_t session_output_start(const struct session *session) {
+    return session->output_bytes - session->output_sent;
+}
+
+/* The driver sends only so many bytes of `output`. The session is dirty when there are more. */
+static inline size_t session_sendable_size(const struct session *session) {
+    if (LIKELY(session->awaited_counts.size == 0)) return session->output.size;
+    const struct awaited_count *first = (const void *)session->awaited_counts.data;
+    uint64_t size = first->position - session_output_start(session);
+    return size < session->output.size ? size : session->output.size;
+}
+
 /* All that was asked has been answered, and the driver may close once the output is written. */
 static inline bool session_may_end(const struct session *session) {
     return session->ending == SESSION_ENDS_NOW ||
-           (session->ending == SESSION_ENDS_AFTER_OUTPUT && session->queue.count == 0);
+           (session->ending == SESSION_ENDS_AFTER_OUTPUT && session->queue.count == 0 &&
+            session->awaited_counts.size == 0);
 }
 
 /* Its next command waits for the end of CLIENT PAUSE. */

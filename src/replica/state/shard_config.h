@@ -10,7 +10,7 @@ struct shard_condition;
 struct gateway_config {
     bool orders_by_slot; /* a pipeline goes to all shards at once, and keeps only each slot's order
                           */
-    bool refuses_splits; /* MGET and the like need one slot */
+    bool allows_splits;  /* with several shards, MGET and the like may have keys of several slots */
 };
 
 /* Injected bugs of the gateway, which the simulator has to find. Always 0 in the server. */
@@ -53,6 +53,7 @@ struct shard_config {
     uint64_t job_timeout_us;  /* without progress, before a job fails (60 s) */
     uint64_t hold_us;         /* before a command that waits for a slot gets TRYAGAIN (5 s) */
     uint64_t sparse_bytes;    /* below this mean size of a shard, slots are balanced (1 MiB) */
+    uint64_t relay_bytes;     /* of the messages that wait for another shard (64 MiB) */
     uint32_t planted;         /* enum shard_planted */
     struct gateway_config gateway;
     uint32_t planted_gateway; /* enum gateway_planted */

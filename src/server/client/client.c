@@ -281,8 +281,12 @@ static size_t unsent_bytes(const struct client *client) {
     return client->session->output.size - client->session->output_sent;
 }
 
+static size_t sendable_bytes(const struct client *client) {
+    return session_sendable_size(client->session) - client->session->output_sent;
+}
+
 static bool has_unsent(const struct client *client) {
-    return unsent_bytes(client) > 0 || stream_is_unsent(&client->stream);
+    return sendable_bytes(client) > 0 || stream_is_unsent(&client->stream);
 }
 
 size_t client_thread_bytes(const struct client *client) {
@@ -437,7 +441,7 @@ static bool write_to_socket(struct client *client, bool is_released) {
     ssize_t count;
     do {
         count = stream_write(&client->stream, output->data + client->session->output_sent,
-                             unsent_bytes(client));
+                             sendable_bytes(client));
     } while (count < 0 && errno == EINTR);
     server->statistics.writes++;
     if (count < 0) {
@@ -474,7 +478,8 @@ static size_t within_free_memory(const struct server *server, size_t window) {
 
 static void write_within(struct client *client, size_t window) {
     struct session *session = client->session;
-    struct bytes rest = bytes_slice(buffer_bytes(&session->output), session->output_sent, SIZE_MAX);
+    struct bytes rest =
+        bytes_slice(buffer_bytes(&session->output), session->output_sent, sendable_bytes(client));
     note_written(client, io_connection_write(client->connection, rest, window));
 }
 
@@ -482,11 +487,11 @@ static void write_within(struct client *client, size_t window) {
 static void write_to_thread(struct client *client, bool is_released) {
     client->server->statistics.writes++;
     client->server->statistics.thread_writes[client_thread(client)]++;
-    if (unsent_bytes(client) < LARGE_OUTPUT_BYTES) write_within(client, FLOW_WINDOW_MIN);
-    if (unsent_bytes(client) > 0) {
+    if (sendable_bytes(client) < LARGE_OUTPUT_BYTES) write_within(client, FLOW_WINDOW_MIN);
+    if (sendable_bytes(client) > 0) {
         size_t window = within_free_memory(client->server, output_window(client));
         write_within(client, window);
-        client->write_blocked = unsent_bytes(client) > 0;
+        client->write_blocked = sendable_bytes(client) > 0;
         if (client->write_blocked) io_connection_await(client->connection, window / 2);
     }
     if (is_released) release_finish_on_thread(client->session, &client->stream, client->connection);

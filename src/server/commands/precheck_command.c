@@ -65,12 +65,14 @@ static void print_text(struct buffer *out, const char *field, const struct prech
 
 static void print_findings(struct report *report, const struct precheck *precheck) {
     struct buffer *out = &report->lines;
+    bool allows_splits = CONFIG_IS_ON(&call_server(report->call)->config, STANDALONE_SPLIT);
     bool shows_keys = may_see_keys(report->call, 0);
     size_t count;
     const struct precheck_finding *findings = precheck_findings(precheck, &count);
     for (size_t i = 0; i < count; i++) {
         const struct precheck_finding *finding = &findings[i];
-        *(finding->reason == PRECHECK_SPLIT ? &report->split : &report->breaking) += finding->count;
+        *(precheck_breaks(finding, allows_splits) ? &report->breaking : &report->split) +=
+            finding->count;
         buffer_append_format(out, "finding%zu:command=%s,reason=%s,count=%llu", i,
                              finding->command->name, precheck_reason_name(finding->reason),
                              (unsigned long long)finding->count);

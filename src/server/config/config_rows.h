@@ -433,7 +433,7 @@
     X(PORT_MODE, "port-mode", NULL, "cluster", CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(port_mode))  \
     X(STANDALONE_PIPELINE_ORDER, "standalone-pipeline-order", NULL, "connection",                  \
       CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(pipeline_order))                                      \
-    X(STANDALONE_SPLIT, "standalone-split", NULL, "yes", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)      \
+    X(STANDALONE_SPLIT, "standalone-split", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)       \
     X(CLUSTER_PRECHECK, "cluster-precheck", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)       \
     X(CLUSTER_PRECHECK_ENFORCE, "cluster-precheck-enforce", NULL, "yes", CONFIG_RESTRICTS,         \
       "a second shard is always refused while it would break clients", CONFIG_YES_NO)              \

@@ -203,7 +203,7 @@ static bool apply_snapshot_limits(struct server *server, const struct config *wa
 struct gateway_config server_gateway_config(const struct config *config) {
     return (struct gateway_config){
         .orders_by_slot = CONFIG_NUMBER(config, STANDALONE_PIPELINE_ORDER) == CONFIG_ORDER_SLOT,
-        .refuses_splits = !CONFIG_IS_ON(config, STANDALONE_SPLIT),
+        .allows_splits = CONFIG_IS_ON(config, STANDALONE_SPLIT),
     };
 }
 

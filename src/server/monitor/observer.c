@@ -11,6 +11,7 @@
 #include "src/server/monitor/precheck.h"
 #include "src/server/os/stopwatch.h"
 #include "storages/core/cluster/shard_state.h"
+#include "storages/core/cluster/split_commands.h"
 #include "storages/core/structures/memory_gate.h"
 
 struct observer {
@@ -63,8 +64,9 @@ bool observer_prechecks(const struct server *server) {
            shard_state_is_whole(storages_shards(replica_storages(server->replica)));
 }
 
-/* Only scripts and transactions still change when a group in cluster mode gets a second shard.
- * Those of standalone clients are always checked, because that step depends on the result. */
+/* Only scripts, transactions, and MGET and the like still change when a group in cluster mode gets
+ * a second shard. Those of standalone clients are always checked, because that step depends on it.
+ */
 static bool checks_units_of(const struct session *session) {
     const struct server *server = session->server;
     return session->owner != NULL &&
@@ -76,6 +78,13 @@ static bool is_of_script(const struct replica_observed *observed) {
     return observed->in_script || (observed->command->flags & COMMAND_SCRIPTED) != 0;
 }
 
+static bool may_change_with_shards(const struct replica_observed *observed) {
+    const struct command *command = observed->command;
+    return is_of_script(observed) ||
+           (command->keys.last < 0 && observed->count > 1 + (uint32_t)command->keys.step &&
+            split_command_of(command) != NULL);
+}
+
 const struct precheck *observer_precheck(const struct observer *observer) {
     return observer->precheck;
 }
@@ -83,7 +92,8 @@ const struct precheck *observer_precheck(const struct observer *observer) {
 void observer_describe_breakage(const struct server *server, char *text, size_t size) {
     text[0] = '\0';
     if (server->observer->precheck != NULL)
-        precheck_summarize(server->observer->precheck, text, size);
+        precheck_summarize(server->observer->precheck,
+                           CONFIG_IS_ON(&server->config, STANDALONE_SPLIT), text, size);
 }
 
 static struct precheck *precheck_of(struct observer *observer) {
@@ -93,8 +103,8 @@ static struct precheck *precheck_of(struct observer *observer) {
 
 static struct precheck_rules precheck_rules_of(const struct server *server) {
     return (struct precheck_rules){.registry = server->registry,
-                                   .settings = storages_settings(replica_storages(server->replica)),
-                                   .splits = CONFIG_IS_ON(&server->config, STANDALONE_SPLIT)};
+                                   .settings =
+                                       storages_settings(replica_storages(server->replica))};
 }
 
 static void observer_executes(struct session *session, const struct replica_observed *exec) {
@@ -385,7 +395,8 @@ static void note_seldom(struct server *server, struct session *session,
     bool is_shown = (flags & (COMMAND_SKIP_MONITOR | COMMAND_ADMIN)) == 0 ||
                     (flags & COMMAND_SCRIPTED) != 0; /* as in Redis, in spite of its flag */
     if (server->monitor_count > 0 && is_shown) show_monitors(server, session, observed);
-    if (is_of_script(observed) ? !checks_units_of(session) : !observer_prechecks(server)) return;
+    if (may_change_with_shards(observed) ? !checks_units_of(session) : !observer_prechecks(server))
+        return;
     struct precheck_rules rules = precheck_rules_of(server);
     precheck_ran(precheck_of(server->observer), &rules, observed);
 }
@@ -439,7 +450,7 @@ static void observer_ran(struct session *session, const struct replica_observed 
     bool is_slow = observed->took_ns / 1000 >= slower_us; /* a negative one is beyond all */
     if (UNLIKELY(is_slow || server->monitor_count > 0 ||
                  CONFIG_IS_ON(&server->config, CLUSTER_PRECHECK) ||
-                 (session->is_standalone && is_of_script(observed)) ||
+                 (session->is_standalone && may_change_with_shards(observed)) ||
                  CONFIG_NUMBER(&server->config, LATENCY_MONITOR_THRESHOLD) > 0))
         note_seldom(server, session, observed);
     if (UNLIKELY(may_be_large(session, observed))) log_if_large(session, observed);

@@ -104,14 +104,15 @@ const struct precheck_finding *precheck_findings(const struct precheck *precheck
     return (const void *)precheck->findings.data;
 }
 
-void precheck_summarize(const struct precheck *precheck, char *text, size_t size) {
+void precheck_summarize(const struct precheck *precheck, bool allows_splits, char *text,
+                        size_t size) {
     const uint64_t recent_us = UINT64_C(24) * 3600 * 1000 * 1000;
     size_t count, used = 0;
     const struct precheck_finding *findings = precheck_findings(precheck, &count);
     text[0] = '\0';
     for (size_t i = 0; i < count; i++) {
         const struct precheck_finding *finding = &findings[i];
-        if (finding->reason == PRECHECK_SPLIT || clock_us() - finding->last_us > recent_us)
+        if (!precheck_breaks(finding, allows_splits) || clock_us() - finding->last_us > recent_us)
             continue;
         char word[PRECHECK_TEXT_MAX];
         (void)snprintf(word, sizeof(word), "%.*s:%s", (int)strcspn(finding->command->name, "|"),
@@ -309,7 +310,7 @@ void precheck_ran(struct precheck *precheck, const struct precheck_rules *rules,
     precheck->checked++;
     if ((command->flags & COMMAND_SCRIPTED) != 0) return;
     struct unit unit = {0};
-    bool splits = rules->splits && split_command_of(command) != NULL;
+    bool splits = split_command_of(command) != NULL;
     add_command(precheck, &unit, rules, &request, splits ? PRECHECK_SPLIT : PRECHECK_CROSSSLOT);
     count_unit(precheck, &unit, command);
 }

@@ -14,7 +14,7 @@ enum precheck_reason {
     PRECHECK_DATABASES,
     PRECHECK_PATTERN,
     PRECHECK_UNDECLARED,
-    PRECHECK_SPLIT, /* the only one that is not an error */
+    PRECHECK_SPLIT, /* it is no error with standalone-split */
 };
 const char *precheck_reason_name(enum precheck_reason reason);
 
@@ -45,7 +45,6 @@ void precheck_destroy(struct precheck *precheck); /* NULL is allowed. */
 struct precheck_rules {
     const struct command_registry *registry;
     const struct storages_settings *settings;
-    bool splits; /* standalone-split */
 };
 
 /* These three mirror the calls of struct replica_observer. */
@@ -59,6 +58,10 @@ void precheck_executes(struct precheck *precheck, const struct precheck_rules *r
 uint64_t precheck_checked(const struct precheck *precheck);
 /* In the order of their first occurrence. Valid until the next command. */
 const struct precheck_finding *precheck_findings(const struct precheck *precheck, size_t *count);
+static inline bool precheck_breaks(const struct precheck_finding *finding, bool allows_splits) {
+    return finding->reason != PRECHECK_SPLIT || !allows_splits;
+}
 /* The breaking findings of the last day that fit, as in "evalsha:undeclared+exec:watch". Empty if
  * there is none. */
-void precheck_summarize(const struct precheck *precheck, char *text, size_t size);
+void precheck_summarize(const struct precheck *precheck, bool allows_splits, char *text,
+                        size_t size);

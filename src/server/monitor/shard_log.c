@@ -3,8 +3,6 @@
 
 #include "base/memory.h"
 #include "src/replica/shards/shards.h"
-#include "src/server/config/client_ports.h"
-#include "src/server/monitor/observer.h"
 #include "src/server/shards/migration_replies.h"
 #include "src/server/shards/shard_summary.h"
 #include "storages/shards/balancing/balance_view.h"
@@ -22,7 +20,7 @@ struct shard_log {
     char obstacle[SHARD_REASON_SIZE];
     uint64_t obstacle_us; /* since when the open job waits for it; 0: it has been logged */
     char claim_problem[CLAIM_PROBLEM_SIZE];
-    bool is_joining, has_vacant_slots, has_claim, has_logged_publish;
+    bool is_joining, has_vacant_slots, has_claim;
     uint64_t revision;      /* of the state when the goal was last read */
     uint64_t goal;          /* the number of the last one that was logged */
     const char *goal_state; /* and its state; NULL: none */
@@ -203,20 +201,6 @@ static void log_claims(struct server *server, const struct shard_claims *claims,
     seen->has_vacant_slots = claims->vacant_count > 0;
 }
 
-/* A complete count would make every PUBLISH wait for all shards. */
-static void log_publish_count(struct server *server, const struct shard_state *state,
-                              struct shard_log *seen) {
-    if (seen->has_logged_publish || !shard_state_is_partial(state) ||
-        !client_ports_have_standalone(&server->config))
-        return;
-    const struct command *publish = command_find(server->registry, BYTES("publish"));
-    if (publish == NULL || observer_figures(server->observer, publish)->calls == 0) return;
-    seen->has_logged_publish = true;
-    log_line(&server->log, LOG_LEVEL_WARNING,
-             "PUBLISH reaches the subscribers of all shards, but its reply counts only those of "
-             "this shard: if a program relies on the count, use PUBSUB NUMSUB or SPUBLISH");
-}
-
 void shard_log_cron(struct server *server) {
     if (!server->startup->has_served || replica_is_unloaded(server->replica)) return;
     const struct shard_state *state = storages_shards(replica_storages(server->replica));
@@ -232,7 +216,6 @@ void shard_log_cron(struct server *server) {
     if (!state->claims.is_joining) log_shards(server, state, server->shard_log);
     log_claims(server, &state->claims, server->shard_log);
     log_goal(server, state, server->shard_log);
-    log_publish_count(server, state, server->shard_log);
     log_jobs(server, state, server->shard_log);
     log_obstacle(server, state, server->shard_log);
     remember_jobs(state, server->shard_log);

@@ -33,6 +33,8 @@ enum shard_planted {
     SHARD_PLANTED_HELD_WHILE_GIVING = 1 << 21, /* a shard answers although its step is given */
     SHARD_PLANTED_TAKE_BEFORE_MARK = 1 << 22,  /* a target ignores the source's mark */
 
+    SHARD_PLANTED_SILENT_GAP = 1 << 23, /* subscribers stay although messages were dropped */
+
     SHARD_PLANTED_MOVE_AGAIN = 1 << 25,       /* a goal does not remember which slots have moved */
     SHARD_PLANTED_ORDER_TWICE = 1 << 26,      /* the source accepts the same order again */
     SHARD_PLANTED_STALE_MEASURES = 1 << 27,   /* the home does not wait for new measurements */

@@ -70,7 +70,10 @@ struct shard_record {
     struct shard_status status; /* as it was logged last, also for SHARD_SELF */
     uint64_t closed_step;       /* its steps up to this one were taken or dropped here */
     struct shard_import import;
-    uint64_t relay_term, relay_serial; /* the last of its PUBLISH messages that was delivered */
+    /* The last of its PUBLISH messages that was delivered here. For SHARD_SELF, from
+     * LEVEL_OF_LASTING_RELAY on, the last one that was published. */
+    uint64_t relay_term, relay_serial;
+    uint64_t acknowledged_serial; /* it needs none of this shard's messages up to this one */
 };
 
 enum shard_step_phase { STEP_NONE, STEP_FROZEN, STEP_GIVEN };

@@ -352,13 +352,30 @@ static void take_evictions(struct wire *wire, struct shard_state *state) {
     }
 }
 
+static bool has_acknowledgements(const struct shard_state *state) {
+    for (uint32_t i = 0; i < state->record_count; i++)
+        if (state->records[i].acknowledged_serial != 0) return true;
+    return false;
+}
+
+static void put_acknowledgements(const struct shard_state *state, struct buffer *out) {
+    for (uint32_t i = 0; i < state->record_count; i++)
+        buffer_append_u64(out, state->records[i].acknowledged_serial);
+}
+
+static void take_acknowledgements(struct wire *wire, struct shard_state *state) {
+    for (uint32_t i = 0; i < state->record_count; i++)
+        state->records[i].acknowledged_serial = wire_u64(wire);
+}
+
 /* The tags are stored. */
 enum {
     SECTION_STATUSES = 1,
     SECTION_CLAIMS,
     SECTION_CATALOG,
     SECTION_BALANCING,
-    SECTION_EVICTIONS
+    SECTION_EVICTIONS,
+    SECTION_RELAY
 };
 
 static const struct section {
@@ -372,6 +389,7 @@ static const struct section {
     {SECTION_CATALOG, has_catalog, put_catalog, take_catalog},
     {SECTION_BALANCING, has_order, put_order, take_order},
     {SECTION_EVICTIONS, has_evictions, put_evictions, take_evictions},
+    {SECTION_RELAY, has_acknowledgements, put_acknowledgements, take_acknowledgements},
 };
 
 static void put_sections(const struct shard_state *state, struct buffer *out) {

@@ -123,7 +123,6 @@ enum storages_level {
     LEVEL_OF_ONE_VERSION = 25,     /* redis-compatibility also sets the reported version */
     LEVEL_OF_SAFE_SCRIPTS = 25,    /* scripts always follow rename-command and the slot rules */
     LEVEL_OF_LASTING_RELAY = 25,   /* messages for other shards survive a change of leader */
-    LEVEL_OF_WHOLE_COMMANDS = 25,  /* the standalone port splits commands only on request */
     LEVEL_OF_TRUE_FIGURES = 25,    /* INFO and OBJECT IDLETIME return no constants in scripts */
     LEVEL_OF_TABLE_STAMPS = 25,    /* a scan notices that its table was replaced */
     LEVEL_OF_FIXED_NUMBERS = 25,   /* a function cannot assign to a number of its library */

@@ -49,8 +49,8 @@ void emitter_lend_origins(struct emitter *emitter, struct origin_lookup lookup);
 /* The id of the node that a subscriber is connected to; 0 if no lookup was lent. */
 uint32_t emitter_node_of(const struct emitter *emitter, uint64_t origin);
 
-/* Node-local. Called for each PUBLISH command while the group is one of several shards. It must not
- * change the storages; the bytes are lent for the call. */
+/* Called for each PUBLISH command while the group is a shard. Of the storages, it changes only the
+ * shard's count of messages. The bytes are lent for the call. */
 struct publish_relay {
     void (*published)(void *context, struct bytes channel, struct bytes text);
     void *context;

@@ -85,14 +85,14 @@ def test_counting(cluster):
         admin.ask("CONFIG RESETSTAT")
         run(node, [("EVAL", f"{GET_A} -- {number}", 0) for number in range(300)])
         expect((len(report(admin, "finding")), report(admin, "would_break")), (257, ["300"]), "the limit of findings")
-        run(node, ["CONFIG RESETSTAT", "CONFIG SET standalone-split no", "DEL x y", "CONFIG SET standalone-split yes",
-                   "CONFIG SET cluster-precheck no", "DEL x y", "RAFT FEED CREATE feed MATCH * MAXLEN 9",
+        run(node, ["CONFIG RESETSTAT", "DEL x y", "CONFIG SET cluster-precheck no", "DEL x y",
+                   "RAFT FEED CREATE feed MATCH * MAXLEN 9",
                    "FT.CREATE index SCHEMA t TAG", "ACL SETUSER limited on nopass ~other:* +raft +multi +exec"])
         expect(report(admin, ("obstacle", "finding")),
                ["3", "kind=no-standalone-port", 'kind=feed,db=0,key="feed"', 'kind=index,name="index"',
-                'command=del,reason=crossslot,count=1,key="x",other="y"'], "obstacles")
+                'command=del,reason=split,count=1,key="x",other="y"'], "obstacles")
         admin.ask("AUTH limited any")
-        expect(report(admin, ("obstacle1", "finding")), ["kind=feed,db=0", "command=del,reason=crossslot,count=1"],
+        expect(report(admin, ("obstacle1", "finding")), ["kind=feed,db=0", "command=del,reason=split,count=1"],
                "a user who may not read all keys sees none")
         in_transaction = run(node, ["AUTH limited any", "MULTI", "RAFT PRECHECK", "EXEC"])[-1][0]
         check("command=del" in in_transaction and "key=" not in in_transaction, in_transaction)

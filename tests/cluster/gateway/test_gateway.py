@@ -89,6 +89,28 @@ def test_commands():
             check(client.ask(f"MGET {a} {b}").startswith("-CROSSSLOT"), "standalone-split no")
 
 
+def test_commands_are_split_only_on_request():
+    a, b = tags(2)
+    neighbor = shards.tag_in(shards.key_slot(a) + 1, 8000)
+    with shards.Shards(build.SERVER, [1, 1], meet=False, standalone=True, split=False) as (first, second), \
+            Connection(first[0].standalone) as client:
+        converse(client, [(f"MSET {a} 1 {b} 2", "+OK"), (f"MGET {a} {b}", ["1", "2"]), (f"EXISTS {a}1 {a}2", 0)])
+        check("would_break:2\r\nwould_split:0\r\n" in client.ask("RAFT PRECHECK"), "it needs no cluster-precheck")
+        reply = second.do("CLUSTER", "MEET", *first[0].address)
+        check("(mset:split+mget:split)" in reply, f"a second shard is refused: {reply}")
+        client.ask("CONFIG SET standalone-split yes")
+        check("would_break:0\r\nwould_split:2\r\n" in client.ask("RAFT PRECHECK"), "the directive is a remedy")
+        shards.meet(second, first)
+        shards.await_agreement([first, second])
+        shards.spread_slots([first, second])
+        converse(client, [(f"MGET {a} {b}", ["1", "2"])])
+        with Connection(second[0].standalone) as other:
+            for line in f"MSET {a} 3 {b} 3", f"DEL {a} {b}", f"MGET {a} {neighbor}":
+                reply = other.ask(line)
+                check(shards.is_error(reply, "-CROSSSLOT") and "standalone-split yes" in reply, f"{line}: {reply}")
+            converse(other, [(f"MGET {a} {a}1", ["1", None]), ("SELECT 1", "+OK"), (f"MSET {a} 1 {b} 2", "+OK")])
+
+
 @pytest.mark.smoke
 def test_watching():
     a, b = tags(2)

@@ -130,7 +130,7 @@ def test_keyspace_events():
                 other.ask("SELECT 1")
                 other.ask("SET whole 1")
             expect(writer.pubsub_numsub("news"), [("news", 1)], "NUMSUB covers all shards")
-            expect(writer.publish("news", "text"), 1, "PUBLISH counts its own shard")
+            expect(writer.publish("news", "text"), 2, "PUBLISH covers all shards")
             wanted = sorted([*(("__keyevent@0__:set", key) for key in (a, b, f"{b}short")), ("news", "text"),
                              ("__keyevent@0__:expired", f"{b}short"), ("__keyevent@1__:set", "whole")])
             for pubsub in early, late:

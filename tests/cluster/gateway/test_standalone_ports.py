@@ -99,7 +99,7 @@ def test_listeners():
 
         moved, added = nodes.free_port([]), nodes.free_port([])
         settings = {"standalone-port": moved, "cluster-client-port": added, "standalone-pipeline-order": "slot",
-                    "standalone-split": "no"}
+                    "standalone-split": "yes"}
         expect(operator.do("CONFIG", "SET", *(word for each in settings.items() for word in each)), "+OK", "CONFIG SET")
         check(nodes.is_free(node.standalone[1]), "the former port is closed")
         expect(early.ask("PING"), "+PONG", "its connections stay")

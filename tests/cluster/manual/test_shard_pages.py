@@ -22,18 +22,17 @@ EVEN_SLOTS = "$ hamok cli INFO cluster | grep -c 'slots=546[12],'\n3\n"
 CHECKS = {
     (SHARDS, "Set up"): """$ redis-cli -p 7001 GET key:3
 (error) MOVED 14915 127.0.0.1:7005
-$ redis-cli -p 9001 MGET key:1 key:3
-1) "1"
-2) "3"
+$ redis-cli -p 9001 GET key:3
+"3"
 """,
     (SHARDS, "Rebalance"): EVEN_SLOTS,
     (SHARDS, "Restore it from its backup"): ALL_KEYS,
     (SHARDS, "Restore all shards"): ALL_KEYS + "$ hamok cli -p 7002 CONFIG SET maxmemory-policy allkeys-lru\nOK\n",
     (GROW, "Turn cluster mode on"): '$ hamok cli -p 7002 MGET key:1 key:2\n1) "1"\n2) "2"\n',
-    (GROW, "Rebalance"): EVEN_SLOTS + """$ hamok cli -p 7002 MGET key:1 key:2 key:3
-1) "1"
-2) "2"
-3) "3"
+    (GROW, "Rebalance"): EVEN_SLOTS + """$ for i in 1 2 3; do hamok cli -p 7002 GET key:$i; done
+"1"
+"2"
+"3"
 $ hamok cli -p 7002 -n 1 LRANGE jobs:low 0 -1
 1) "third"
 """,

@@ -1,5 +1,7 @@
 """Pub/sub with several shards, on real processes: the relay of PUBLISH through leader failures, and sharded channels
 whose slot moves. tests/unit/shards/test_shard_pubsub.c covers lost messages and the limits."""
+import signal
+
 import pytest
 
 from harness import build, nodes, shards
@@ -36,7 +38,7 @@ def try_relay(a, b, c):
     readers = [subscribe(nodes.follower(b), "SUBSCRIBE", "news"), subscribe(c[0], "PSUBSCRIBE", "n*")]
 
     texts = numbers(0, 5000) + ["x" * (6 << 20), "after the large one"]
-    expect(publish(writer, texts), {0}, "PUBLISH counts its own shard only")
+    expect(publish(writer, texts), {0}, "the cluster port counts its own shard only")
     for reader in readers:
         check(receive(reader, len(texts)) == texts, "all messages arrive in order")
 
@@ -87,6 +89,52 @@ def test_sharded_channels():
         try_sharded_channels(*groups)
 
 
+def test_leader_transfer_while_a_shard_is_slow():
+    with shards.Shards(build.SERVER, [3, 1], standalone=True) as (a, b):
+        reader = subscribe(b[0].standalone, "SUBSCRIBE", "news")
+        former, successor = a.leader(), nodes.follower(a)
+        writer = Connection(successor)
+        b[0].process.send_signal(signal.SIGSTOP)
+        try:
+            for text in numbers(0, 10):
+                publish(writer, [text])
+            expect(shards.do(former, "RAFT", "TRANSFER", writer.info("raft_node_id")), "+OK", "RAFT TRANSFER")
+            publish(writer, numbers(10, 10))
+        finally:
+            b[0].process.send_signal(signal.SIGCONT)
+        expect(receive(reader, 20), numbers(0, 20), "the messages")
+
+
+def test_subscriber_is_disconnected_in_place_of_a_gap():
+    with shards.Shards(build.SERVER, [1, 1], standalone=True) as (a, b):
+        reader = subscribe(b[0].standalone, "SUBSCRIBE", "news")
+        with Connection(a[0].standalone) as writer:
+            publish(writer, ["before", "x" * (33 << 20), "after"])
+            expect(receive(reader, 1), ["before"], "the message before one that is too large")
+            check(reader.ends(), "the connection ends")
+            reader = subscribe(b[0].standalone, "SUBSCRIBE", "news")
+            publish(writer, ["again"])
+            expect(receive(reader, 1), ["again"], "a new subscription")
+
+
+@pytest.mark.parametrize("threads", [1, 2])
+def test_count_of_receivers(threads):
+    with shards.Shards(build.SERVER, [2, 1], ["--io-threads", str(threads)], standalone=True) as (a, b):
+        readers = [subscribe(b[0].standalone, "SUBSCRIBE", "news") for _ in range(10)]
+        for node in a:
+            with Connection(node.standalone) as writer:
+                expect(publish(writer, numbers(0, 300)), {10}, "a pipeline")
+                expect([writer.ask(line) for line in ("PUBLISH other x", "MULTI", "PUBLISH news x", "PING", "EXEC")],
+                       [0, "+OK", "+QUEUED", "+QUEUED", [10, "+PONG"]], "a transaction")
+                writer.socket.sendall(b"HELLO 3\r\nSUBSCRIBE news\r\nPUBLISH news own\r\nUNSUBSCRIBE\r\n"
+                                      b"PUBLISH news last\r\nQUIT\r\n")
+                expect(b" ".join(writer.file.read().split()).partition(b"news :1 ")[2],
+                       b":11 >3 $7 message $4 news $3 own >3 $11 unsubscribe $4 news :0 :10 +OK",
+                       "its own message follows the reply, and QUIT waits for one")
+            expect(shards.do(node, "PUBLISH", "news", "x"), 0, "the cluster port counts as Redis Cluster does")
+        expect(receive(readers[0], 300), numbers(0, 300), "the messages")
+
+
 def test_publish_through_a_drained_shard():
     removed = "-CLUSTERDOWN this shard was removed from its cluster"
     script = "return redis.call('PUBLISH', 'news', ARGV[1])"
@@ -104,14 +152,15 @@ def test_publish_through_a_drained_shard():
 
         def publish_until_removed():
             texts.extend(numbers(len(texts), 10))
-            expect(publish(writers[0], texts[-10:]), {0}, "PUBLISH during the drain")
+            expect(publish(writers[0], texts[-10:]), {2}, "PUBLISH during the drain")
             return "cluster_shard_state:forgotten" in shards.do(drained[0], "INFO", "cluster")
 
         expect(a.do("CLUSTER", "DRAIN", drained.node_id()), "+OK", "DRAIN")
         await_fact(publish_until_removed, "the shard is removed")
-        for writer in writers:
+        for writer, count in zip(writers, (2, 0)):
             expect([writer.do("PUBLISH", "news", "plain"), writer.do("EVAL", script, 0, "script"), writer.do("MULTI"),
-                    writer.do("PUBLISH", "news", "multi"), writer.do("EXEC")], [0, 0, "+OK", "+QUEUED", [0]], "replies")
+                    writer.do("PUBLISH", "news", "multi"), writer.do("EXEC")],
+                   [count, 0, "+OK", "+QUEUED", [count]], "replies")
             texts += ["plain", "script", "multi"]
         check(writers[0].do("PUBLISH", "other", "x").startswith("-NOPERM"), "a forbidden channel")
         for reader in readers:

@@ -4,7 +4,6 @@ import pytest
 from harness import build, shards
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.replicas import await_log
 from harness.waits import await_fact
 
 HERE, THERE, NEAR = shards.tag_in(0, 99), shards.tag_in(16000, 16383), shards.tag_in(100, 199)
@@ -12,7 +11,6 @@ PURGE = "for _, key in ipairs(redis.call('KEYS', ARGV[1])) do redis.call('DEL', 
 # Like Dramatiq's: it declares a namespace, and derives its keys from that.
 FETCH = "redis.call('ZADD', ARGV[1], 1, 'worker') return redis.call('LPOP', ARGV[2])"
 ONE_SHARD = "-ERR Command '{}' in script would reach only one shard"
-PUBLISH_WARNING = "PUBLISH reaches the subscribers of all shards, but its reply"
 OTHER_SLOT = "-ERR Script attempted to access keys that do not hash to the same slot: declare a key"
 
 
@@ -85,12 +83,6 @@ def test_partial_scripts_are_reported(client, groups):
 def test_rules_cannot_be_turned_off(client):
     check("always yes" in client.ask("CONFIG SET standalone-strict-scripts no"), "CONFIG SET is refused")
     check(client.do("EVAL", PURGE, 1, key(THERE), "*").startswith(ONE_SHARD.format("keys")), "the rules apply")
-
-
-def test_count_of_publish_is_reported(client, groups):
-    check(PUBLISH_WARNING not in groups[0][0].log(), "no warning without a PUBLISH")
-    expect(client.ask("PUBLISH news released"), 0, "PUBLISH")
-    await_log(groups[0][0], PUBLISH_WARNING)
 
 
 def test_second_shard_is_refused_while_scripts_would_break():

@@ -2,6 +2,7 @@
 #include "tests/simulator/shards/coordinator.h"
 
 #include "base/memory.h"
+#include "storages/core/cluster/shard_planted.h"
 #include "tests/simulator/memory/memory.h"
 #include "tests/simulator/shards/backups.h"
 #include "tests/simulator/shards/catalogs.h"
@@ -32,6 +33,7 @@ static void configure_shards(struct world *world, struct shard_config *config) {
     config->job_timeout_us = config->step_timeout_us * world_between(world, 2, 12);
     config->hold_us = world_paced_us(world, 100, 6);
     config->sparse_bytes = goals_sparse_bytes(world->options->seed);
+    if (random_mix(world->options->seed ^ 0x52) % 2 == 0) config->relay_bytes = 256;
 }
 
 void coordinator_configure(struct world *world) {
@@ -83,7 +85,8 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
     coordinator->election_us = 25000 + random_below(&random, 25000);
     coordinator->meets_mutually = random_below(&random, 100) < 15;
     coordinator->evicts = random_below(&random, 100) < 40;
-    coordinator->publishes = random_below(&random, 100) < 20;
+    coordinator->publishes = random_below(&random, 100) < 20 ||
+                             (options->planted_shards & SHARD_PLANTED_SILENT_GAP) != 0;
     coordinator->trouble_per_mille = 30u << random_below(&random, 5);
     coordinator->favors_jobs = random_below(&random, 100) < 20;
     bool has_witnesses = roles_seed_has_witnesses(options);
@@ -344,6 +347,7 @@ static void judge(struct coordinator *coordinator) {
     granting_judge(first);
     limits_judge(first);
     channels_judge(first);
+    relay_judge(first);
     static void (*const judges[])(struct world *) = {
         clients_judge, counting_judge,  caching_judge,   jobs_judge,
         streams_judge, appending_judge, standalone_judge};

@@ -166,4 +166,6 @@ bool relay_is_wanted(struct world *world); /* now, at random */
 uint64_t relay_publish(struct world *world, const struct connection *connection,
                        struct buffer *out);
 bool relay_take(struct world *world, uint64_t number, const struct reply_value *value);
+void relay_note_subscription(struct world *world, const struct connection *connection);
+void relay_judge(struct world *world);
 void relay_hear(struct world *world, uint32_t client, const struct reply_value *value);

@@ -120,7 +120,7 @@ static bool take(struct world *world, void *state, uint64_t number,
     bool is_refused = dialogue_certainly_not(value), is_array = value->type == REPLY_ARRAY;
     if (--steps->replies_left > 0) return is_refused || value->type == REPLY_SIMPLE;
     if (dialogue_is_error(value, "CROSSSLOT") &&
-        (steps->parts == 1 || !standalone_choices(world)->gateway.refuses_splits))
+        (steps->parts == 1 || standalone_choices(world)->gateway.allows_splits))
         return false;
     if (!is_refused && steps->parts != (is_array ? value->count : 1)) return false;
     uint64_t now = clients_moment(world);

@@ -63,6 +63,14 @@ static void write_request(const struct request *request, uint64_t number, const 
     if (is_transaction) dialogue_write(out, "EXEC");
 }
 
+/* With one shard, a command that could be split runs as a whole. */
+static bool sees_several_shards(const struct world *world, uint32_t client) {
+    struct replica *replica = world->nodes[clients_node_of(world, client)].replica;
+    const struct shard_state *state =
+        replica == NULL ? NULL : storages_shards(replica_storages(replica));
+    return state != NULL && shard_state_count_listed(state) > 1;
+}
+
 static struct standalone_request ask(struct world *world, void *state,
                                      const struct connection *connection, struct buffer *out) {
     struct own_keys *own = state;
@@ -79,8 +87,9 @@ static struct standalone_request ask(struct world *world, void *state,
         has_several_slots |= request->tags[i] != request->tags[0];
     }
     request->may_refuse = has_several_slots && !standalone_uses_database(world, request->client) &&
-                          (is_transaction || standalone_choices(world)->gateway.refuses_splits);
-    request->must_refuse = request->may_refuse && world->result->figures.shards_joined > 0;
+                          (is_transaction || !standalone_choices(world)->gateway.allows_splits);
+    request->must_refuse = request->may_refuse && world->result->figures.shards_joined > 0 &&
+                           (is_transaction || sees_several_shards(world, request->client));
     request->replies_left = is_transaction ? request->count + 2 : 1;
     write_request(request, own->count, ways[way].name, out);
     return (struct standalone_request){own->count++, request->replies_left};
@@ -131,6 +140,8 @@ static bool take(struct world *world, void *state, uint64_t number,
     if (dialogue_certainly_not(reply)) return true;
     if (request->replies_left > 0) return reply->type == REPLY_SIMPLE;
     world->result->figures.split_commands += request->count > 1;
+    if (request->action != ACTION_TRANSACTION)
+        request->must_refuse &= sees_several_shards(world, request->client);
     return !request->must_refuse && run(request, number, values, reply);
 }
 

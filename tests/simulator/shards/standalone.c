@@ -30,7 +30,7 @@ static bool by_chance(struct random *random, uint32_t percent) {
 static void choose(struct standalone_choices *choices, struct random *random) {
     enum { ALWAYS = 1 << GROUPS_MAX, IN_DATABASE = 2 << GROUPS_MAX };
     choices->gateway.orders_by_slot = by_chance(random, 35);
-    choices->gateway.refuses_splits = by_chance(random, 5);
+    choices->gateway.allows_splits = !by_chance(random, 5);
     choices->clients = by_chance(random, 50) ? UINT32_MAX : (uint32_t)random_next(random) | ALWAYS;
     choices->is_gentle = by_chance(random, 25);
     choices->lacks_snapshots = choices->is_gentle && by_chance(random, 60);

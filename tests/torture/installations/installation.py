@@ -121,6 +121,9 @@ class Installation:
                                    "--raft-log-retain", "0"))),
                 *["--maxmemory", MAXMEMORY, "--maxmemory-policy", f"{scope}-{policy}"] * self.evicts]
 
+    def gateway_arguments(self):
+        return [*self.port_arguments("standalone", STANDALONE), "--standalone-split", "yes"]
+
     def port_arguments(self, name, port):
         prefix = f"--{name}-" if name else "--"
         return [f"{prefix}port", port, *([f"{prefix}tls-port", port + TLS_OFFSET] if self.tls else [])]
@@ -142,7 +145,7 @@ class Installation:
                 (self.is_in_cluster_mode, ["--cluster-enabled", "yes"]),
                 (self.has_shards and not self.begins_without_gateway and not node.is_witness,
                  self.claim_arguments(shard)),
-                (has("standalone port") and self.has_gateway, self.port_arguments("standalone", STANDALONE)),
+                (has("standalone port") and self.has_gateway, self.gateway_arguments()),
                 (has("sentinel"), self.port_arguments("sentinel", SENTINEL)),
                 (has("unsynced"), ["--appendonly", "yes", "--appendfsync", ("everysec", "no")[self.seed % 2]]),
                 (has("io-threads"), ["--io-threads", 2]),
@@ -293,7 +296,7 @@ class Installation:
         if "replica" in self.features:
             await self.order(self.nodes, "ACL", "SETUSER", "generated", *NOT_FOR_REPLICAS.split())
         if "standalone port" in self.features:
-            settings = [str(word).removeprefix("--") for word in self.port_arguments("standalone", STANDALONE)]
+            settings = [str(word).removeprefix("--") for word in self.gateway_arguments()]
             for node in self.data_nodes:
                 await self.order([node], "CONFIG", "SET", *settings)
         self.is_current.set()

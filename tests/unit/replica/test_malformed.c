@@ -322,6 +322,7 @@ Test(malformed, a_packet_is_refused) {
         {PACKET_THROTTLE, BYTES(ZEROS_4)},
         {PACKET_UNSYNCED, BYTES("\0")},
         {PACKET_SETTLED, BYTES(ZEROS_8)},
+        {PACKET_RELAYED, BYTES(ZEROS_8)},
         {PACKET_WITNESS, BYTES(ZEROS_4)},
         {PACKET_WITNESS, BYTES(LARGEST_8)},
         {PACKET_DATA_REPORT, BYTES(ZEROS_8)},

@@ -142,7 +142,8 @@ static bool put_entry(struct script *script, struct buffer *out) {
 
 static bool apply_entry(struct script *script, struct storages *storages, struct bytes entry) {
     if (entry.data[0] == SHARD_ENTRY_RELAY) {
-        struct relay_batch batch = relay_entry_accept(storages, entry);
+        uint8_t sender;
+        struct relay_batch batch = relay_entry_accept(storages, entry, &sender);
         return batch.count > 0;
     }
     const struct shard_state *state = storages_shards(storages);

@@ -112,10 +112,21 @@ Test(gateway, keeps_node_local_commands_in_order_with_forwarded_ones) {
     EXPECT(ask(client, "GET b\r\nSUBSCRIBE x\r\n"), "$-1 *3 $9 subscribe $1 x :1");
 }
 
-Test(gateway, refuses_to_split_commands_after_a_change_of_its_settings) {
+/* The slots of "a" and "d" are on one shard. */
+Test(gateway, splits_commands_only_on_request) {
+    static const char *const requests[] = {"MGET a b\r\n",   "MSET a 1 b 2\r\n", "DEL a b\r\n",
+                                           "UNLINK a b\r\n", "EXISTS a b\r\n",   "TOUCH a b\r\n",
+                                           "MGET a d\r\n"};
+    replica_set_gateway_config(gateway, (struct gateway_config){0});
+    for (size_t i = 0; i < COUNT_OF(requests); i++) {
+        const char *reply = ask(client, requests[i]);
+        cr_expect(strncmp(reply, "-CROSSSLOT ", 11) == 0 && strstr(reply, "standalone-split yes"),
+                  "%s", requests[i]);
+    }
+    EXPECT(ask(client, "MSET {b}1 1 {b}2 2\r\nDEL {b}1 {b}2\r\n"), "+OK :2");
+    EXPECT(ask(client, "SUNION a b\r\n"), SEVERAL_SLOTS);
+    replica_set_gateway_config(gateway, (struct gateway_config){.allows_splits = true});
     EXPECT(ask(client, "MGET a b\r\n"), "*2 $-1 $-1");
-    replica_set_gateway_config(gateway, (struct gateway_config){.refuses_splits = true});
-    EXPECT(ask(client, "MGET a b\r\n"), SEVERAL_SLOTS);
 }
 
 Test(gateway, forwards_a_command_that_holds_its_client) {
@@ -222,7 +233,8 @@ Test(gateway, divides_a_long_pipeline_into_rounds) {
 }
 
 Test(gateway, sends_watch_after_the_commands_for_other_shards_in_slot_order) {
-    replica_set_gateway_config(gateway, (struct gateway_config){.orders_by_slot = true});
+    replica_set_gateway_config(
+        gateway, (struct gateway_config){.orders_by_slot = true, .allows_splits = true});
     separate(A, B);
     send_text(client, "GET b\r\nWATCH c\r\nMULTI\r\nGET c\r\nEXEC\r\n");
     EXPECT(after(20 * MS, client), "");

@@ -90,8 +90,10 @@ Test(ordering, a_channel_of_a_shard_that_is_down_delays_no_other_slot) {
     begin_with_clients(1);
     box.is_cut[B] = true;
     send_text(reader, "SSUBSCRIBE b\r\nSSUBSCRIBE c\r\n");
-    send_text(writer, "SET c 1\r\nSPUBLISH a m\r\nPUBLISH b m\r\n" SCRIPT_ON("a"));
-    EXPECT(after(20 * MS, writer), "+OK :0 :0 :7");
+    send_text(writer, "SET c 1\r\nSPUBLISH a m\r\n" SCRIPT_ON("a") "PUBLISH b m\r\n");
+    EXPECT(after(20 * MS, writer), "+OK :0 :7");
+    /* PUBLISH has run, and only its reply waits for that shard's count. */
+    cr_expect_eq(replica_statistics(shard_box_replica(&box, A))->publish_relayed, 1);
     EXPECT(
         next(reader),
         "-CLUSTERDOWN the shard of this key does not answer: not executed " SUBSCRIBED("c", "1"));

@@ -353,7 +353,8 @@ Test(routing, a_reply_that_is_too_large_ends_the_connection_after_the_earlier_re
     };
     EXPECT(call(A, "SCRIPT", "LOAD", "return 1"), "$40 " SHA);
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
-        replica_set_gateway_config(gateway, (struct gateway_config){.orders_by_slot = i == 2});
+        replica_set_gateway_config(
+            gateway, (struct gateway_config){.orders_by_slot = i == 2, .allows_splits = true});
         struct client *client = reconnect();
         edit_next(EDIT_UNITS, 1);
         result_put(&network.results, RESULT_TOO_LARGE, BYTES(""));

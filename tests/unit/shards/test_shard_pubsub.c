@@ -130,11 +130,13 @@ Test(relay, leaves_events_and_sharded_messages_in_their_shard) {
 
 Test(relay, needs_no_entry_in_a_shard_without_subscribers) {
     begin(2, 3);
+    shard_box_run(&box, 3 * SECOND);
     (void)ask(connect_to(B, follower_of(B)), "SUBSCRIBE other\r\n");
+    uint64_t entries = statistics_of(B)->entries_applied;
     publish_numbers(connect_to(A, follower_of(A)), 1, 20, 10 * MS);
     shard_box_run(&box, 50 * MS);
     cr_expect_eq(statistics_of(A)->publish_relayed, 20);
-    cr_expect_eq(shard_box_state(&box, B)->records[1].relay_serial, 0);
+    cr_expect_eq(statistics_of(B)->entries_applied, entries);
     end();
 }
 
@@ -215,14 +217,176 @@ Test(relay, keeps_the_order_when_the_sending_leader_is_partitioned) {
     box.groups[A].cut[former] = false;
     publish_numbers(writer, 201, 100, 10 * MS);
     shard_box_run(&box, SECOND);
-    struct sequence sequence = take_numbers(reader);
-    cr_expect_eq(sequence.last, 300);
-    cr_expect_geq(sequence.count, 280);
+    cr_expect_eq(take_numbers(reader).count, 300);
     end();
 }
 
-Test(relay, does_not_send_the_log_again_after_a_restart) {
+static bool is_disconnected(const struct client *client) {
+    return client->box->session->ending != SESSION_STAYS;
+}
+
+Test(relay, loses_nothing_when_the_sending_leader_dies_while_a_shard_is_slow) {
+    begin(2, 3);
+    struct client *reader = subscribe(B, follower_of(B)), *writer = connect_to(A, follower_of(A));
+    publish_numbers(writer, 1, 10, 10 * MS);
+    box.is_cut[B] = true;
+    publish_numbers(writer, 11, 10, 10 * MS);
+    replica_box_kill(&box.groups[A], shard_box_leader(&box, A));
+    publish_numbers(writer, 21, 10, 100 * MS);
+    box.is_cut[B] = false;
+    shard_box_run(&box, SECOND);
+    cr_expect_eq(take_numbers(reader).count, 30);
+    cr_expect_not(is_disconnected(reader));
+    end();
+}
+
+/* B has logged none of the messages, so only A's log shows that they were acknowledged. */
+Test(relay, disconnects_no_subscriber_after_restarts_that_have_lost_nothing) {
     begin(2, 1);
+    publish_numbers(connect_to(A, 1), 1, 10, MS);
+    shard_box_run(&box, 2 * SECOND);
+    box_client_close(&box.groups[A], clients[--client_count].box);
+    cr_assert(replica_box_snapshot(&box.groups[A], 1));
+    replica_box_kill(&box.groups[A], 1);
+    replica_box_kill(&box.groups[B], 1);
+    replica_box_boot(&box.groups[B], 1);
+    shard_box_run(&box, SECOND);
+    struct client *reader = subscribe(B, 1);
+    replica_box_boot(&box.groups[A], 1);
+    shard_box_run(&box, SECOND);
+    EXPECT(ask(connect_to(A, 1), "PUBLISH c m\r\n"), ":0");
+    shard_box_run(&box, SECOND);
+    EXPECT(received(reader), MESSAGE("m"));
+    cr_expect_not(is_disconnected(reader));
+    end();
+}
+
+Test(relay, disconnects_subscribers_if_a_snapshot_covers_unsent_messages) {
+    begin(2, 1);
+    struct client *reader = subscribe(B, 1), *sharded = connect_to(B, 1), *other = connect_to(B, 1);
+    shard_box_migrate(&box, A, B, (struct slot_range){15495, 15495});
+    EXPECT(ask(sharded, "SSUBSCRIBE a\r\n"), "*3 $10 ssubscribe $1 a :1");
+    box.is_cut[B] = true;
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("PUBLISH"), BYTES("c"), BYTES("1")), ":0");
+    cr_assert(replica_box_snapshot(&box.groups[A], 1));
+    replica_box_kill(&box.groups[A], 1);
+    box.is_cut[B] = false;
+    replica_box_boot(&box.groups[A], 1);
+    AWAIT(is_disconnected(reader));
+    struct client *again = subscribe(B, 1);
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("PUBLISH"), BYTES("c"), BYTES("2")), ":0");
+    shard_box_run(&box, 3 * SECOND);
+    EXPECT(received(reader), "");
+    EXPECT(received(again), MESSAGE("2"));
+    cr_expect_not(is_disconnected(again) || is_disconnected(sharded) || is_disconnected(other));
+    end();
+}
+
+Test(relay, disconnects_subscribers_when_a_shard_is_given_up) {
+    begin(2, 3);
+    struct client *reader = subscribe(A, follower_of(A));
+    box.is_cut[B] = true;
+    shard_box_run(&box, 5 * SECOND);
+    cr_expect_not(is_disconnected(reader));
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RAFT"), BYTES("SHARDS"), BYTES("FORGET"),
+                          shard_box_node(&box, B), BYTES("FORCE")),
+           "+OK");
+    AWAIT(is_disconnected(reader));
+    end();
+}
+
+/* Its successor may have confirmed a subscription. */
+Test(relay, is_not_acknowledged_by_a_leader_without_a_majority) {
+    begin(2, 3);
+    struct client *writer = connect_to(A, 1);
+    EXPECT(ask(writer, "PUBLISH c 1\r\n"), ":0");
+    box.groups[B].cut[shard_box_leader(&box, B)] = true;
+    EXPECT(ask(writer, "PUBLISH c 2\r\n"), ":0");
+    cr_expect_eq(statistics_of(A)->publish_relayed, 1);
+    memset(box.groups[B].cut, 0, sizeof(box.groups[B].cut));
+    AWAIT(statistics_of(A)->publish_relayed == 2);
+    end();
+}
+
+Test(relay, exchanges_messages_with_an_older_shard) {
+    shard_box_begin_older(&box, 2, 3, B);
+    shard_box_meet_all(&box);
+    struct client *readers[] = {subscribe(A, follower_of(A)), subscribe(B, follower_of(B))};
+    struct client *writers[] = {connect_to(A, follower_of(A)), connect_to(B, follower_of(B))};
+    for (uint32_t group = A; group <= B; group++) {
+        publish_numbers(writers[group], 20 * group + 1, 10, 10 * MS);
+        replica_box_kill(&box.groups[group], shard_box_leader(&box, group));
+        publish_numbers(writers[group], 20 * group + 11, 10, 200 * MS);
+    }
+    for (uint32_t group = A; group <= B; group++) {
+        cr_expect_eq(take_numbers(readers[group]).count, 40);
+        cr_expect_not(is_disconnected(readers[group]));
+    }
+    end();
+}
+
+static struct client *connect_standalone(uint32_t group, uint32_t node) {
+    struct client *client = connect_to(group, node);
+    client->box->session->is_standalone = true;
+    return client;
+}
+
+#define TEN_PATTERNS "c* c** c*** *c **c ***c *c* **c* *c** ? "
+
+static const struct {
+    const char *requests, *replies;
+} count_cases[] = {
+    {"PUBLISH c 1\r\n", ":12"},
+    {"PUBLISH none 1\r\n", ":0"},
+    {"PUBLISH c 1\r\nGET k\r\nPUBLISH d 1\r\nPUBLISH none 1\r\nPUBLISH c 1\r\nGET k\r\n",
+     ":12 $-1 :1 :0 :12 $-1"},
+    {"MULTI\r\nPUBLISH c 1\r\nPUBSUB NUMPAT\r\nPUBLISH d 1\r\nEXEC\r\n",
+     "+OK +QUEUED +QUEUED +QUEUED *3 :12 :0 :1"},
+    {"PUBLISH c\r\nPUBLISH d 1\r\n", "-ERR wrong number of arguments for 'publish' command :1"},
+    {"EVAL \"return redis.call('publish', 'c', 1)\" 0\r\n", ":1"},
+};
+
+Test(relay, counts_all_shards_for_a_standalone_client) {
+    begin(3, 3);
+    (void)subscribe(A, 1);
+    (void)subscribe(B, follower_of(B));
+    (void)ask(connect_to(C, follower_of(C)), "PSUBSCRIBE " TEN_PATTERNS "\r\n");
+    struct client *writers[] = {connect_standalone(A, shard_box_leader(&box, A)),
+                                connect_standalone(A, follower_of(A))};
+    for (size_t i = 0; i < 2 * COUNT_OF(count_cases); i++) {
+        send_text(writers[i % 2], count_cases[i / 2].requests);
+        shard_box_run(&box, 100 * MS);
+        EXPECT(received(writers[i % 2]), count_cases[i / 2].replies);
+    }
+    end();
+}
+
+Test(relay, counts_through_failovers_and_waits_only_once_for_a_dead_shard) {
+    begin(2, 3);
+    (void)subscribe(B, follower_of(B));
+    struct client *writer = connect_standalone(A, follower_of(A));
+    for (uint32_t group = A; group <= B; group++) {
+        box.is_cut[B] = true;
+        EXPECT(ask(writer, "GET k\r\nPUBLISH c 1\r\nGET k\r\n"), "$-1");
+        replica_box_kill(&box.groups[group], shard_box_leader(&box, group));
+        box.is_cut[B] = false;
+        AWAIT(writer->box->replies.size > 0);
+        EXPECT(received(writer), ":1 $-1");
+    }
+    box.is_cut[B] = true;
+    EXPECT(ask(writer, "PUBLISH c 1\r\n"), "");
+    shard_box_run(&box, 2 * SECOND);
+    EXPECT(ask(writer, "PUBLISH c 2\r\n"), ":0 :0");
+    box.is_cut[B] = false;
+    shard_box_run(&box, SECOND);
+    EXPECT(ask(writer, "PUBLISH c 3\r\n"), ":1");
+    end();
+}
+
+Test(relay, sends_only_unacknowledged_messages_after_a_restart) {
+    begin(2, 1);
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("PUBLISH"), BYTES("c"), BYTES("0")), ":0");
+    shard_box_run(&box, 50 * MS);
     struct client *reader = subscribe(B, 1);
     box.is_cut[B] = true;
     EXPECT(SHARD_BOX_CALL(&box, A, BYTES("PUBLISH"), BYTES("c"), BYTES("1")), ":0");
@@ -232,7 +396,7 @@ Test(relay, does_not_send_the_log_again_after_a_restart) {
     shard_box_run(&box, SECOND);
     EXPECT(SHARD_BOX_CALL(&box, A, BYTES("PUBLISH"), BYTES("c"), BYTES("2")), ":0");
     shard_box_run(&box, SECOND);
-    EXPECT(received(reader), MESSAGE("2"));
+    EXPECT(received(reader), MESSAGE("1") " " MESSAGE("2"));
     end();
 }
 
@@ -277,12 +441,13 @@ Test(relay, gives_up_on_a_dead_shard_without_delaying_the_others) {
     publish_numbers(writer, 51, 10, MS);
     box.is_cut[C] = false;
     shard_box_run(&box, SECOND);
-    struct sequence sequence = take_numbers(dead);
-    cr_expect(sequence.first == 51 && sequence.count == 10);
+    EXPECT(received(dead), "");
+    cr_expect(is_disconnected(dead));
+    cr_expect_not(is_disconnected(alive));
     end();
 }
 
-Test(relay, passes_a_large_message_and_counts_an_oversized_one) {
+Test(relay, passes_a_large_message_and_disconnects_for_an_oversized_one) {
     begin(2, 1);
     struct client *reader = subscribe(B, 1);
     publish_bytes(3 << 20);
@@ -293,7 +458,8 @@ Test(relay, passes_a_large_message_and_counts_an_oversized_one) {
     relay_published(shard_box_replica(&box, A), BYTES("c"), bytes_of(oversized, 32 << 20));
     memory_release(oversized);
     EXPECT(SHARD_BOX_CALL(&box, A, BYTES("PUBLISH"), BYTES("c"), BYTES("1")), ":0");
-    EXPECT(received(reader), MESSAGE("1"));
+    EXPECT(received(reader), "");
+    cr_expect(is_disconnected(reader));
     cr_expect_eq(statistics_of(A)->publish_relay_dropped, 1);
     end();
 }

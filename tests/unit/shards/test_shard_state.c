@@ -84,6 +84,7 @@ Test(shard_state, saves_and_digests_every_replicated_field) {
         FIELD(records[1].closed_step),
         FIELD(records[1].relay_term),
         FIELD(records[1].relay_serial),
+        FIELD(records[1].acknowledged_serial),
         FIELD(records[1].import.step),
         FIELD(records[1].import.range.first),
         FIELD(records[1].import.size),

@@ -3,6 +3,7 @@
 
 #include "storages/core/effects/effects.h"
 #include "storages/core/keyspace/key_change.h"
+#include "storages/core/keyspace/settings_table.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/generic/enabled_modules.h"

@@ -58,7 +58,7 @@ void hanging_register_commands(struct command_registry *registry) {
     CHECK(count <= WRAPPED_MAX);
     for (uint32_t i = 0; i < count; i++) {
         rows[i] = *command_registry_at(plain, i);
-        if ((rows[i].flags & COMMAND_BLOCKING) == 0 || !waiters_command_pops(&rows[i])) continue;
+        if ((rows[i].flags & COMMAND_BLOCKING) == 0 || !command_pops(&rows[i])) continue;
         original_runs[rows[i].id] = rows[i].run;
         rows[i].run = run_pop;
     }

@@ -45,7 +45,7 @@ bool apply_prepare_blocking(struct apply *apply, const struct command_record *re
         is_gone = true;
     }
     call->is_deaf = is_gone && apply->own != NULL && !call->in_group;
-    bool pops = blocks && !is_gone && !call->in_group && waiters_command_pops(call->command);
+    bool pops = blocks && !is_gone && !call->in_group && command_pops(call->command);
     if (call->is_deaf || (apply->remote != NULL && !call->in_group) ||
         (pops && client_memory_expect_pop(session, call->reply)))
         call->undo = undo;

@@ -1,13 +1,13 @@
 /* watches.h: the keys that this node's clients watch, until their EXEC (WATCH).
  *
- * Each touch that this node applies (storages/core/keyspace/watched.h) is looked for here, so a
+ * Each touch that this node applies (storages/core/watch/watched.h) is looked for here, so a
  * watch may last as long as it likes. EXEC carries a guard, which says the same for what this node
  * has not applied yet: every node checks it before it does the first command.
  *
  * Ownership: a watch is its session's and holds a copy of the key. Pure. */
 #pragma once
 
-#include "storages/core/keyspace/watched.h"
+#include "storages/core/watch/watched.h"
 
 struct session;
 

@@ -1,9 +1,9 @@
 /* delivery.c: see delivery.h. */
 #include "storages/core/delivery/delivery.h"
 
+#include "storages/core/keyspace/loans.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
-#include "storages/core/keyspace/waiters.h"
 
 static uint64_t at_most(uint64_t bytes, uint64_t max) {
     return bytes < max ? bytes : max;
@@ -79,7 +79,7 @@ bool delivery_take(struct command_call *call, uint64_t bytes, uint64_t count) {
                              call->serves != NULL ? gate->waiter_class : gate->sender_class);
     uint64_t reply_bytes = bytes;
     if (origin_is_remote(call->origin) && call->command->blocks_on != 0 &&
-        waiters_command_pops(call->command))
+        command_pops(call->command))
         bytes += undo_charge(gate, bytes, room);
     if (bytes > room) return false;
     delivery_charge(meter, call->origin, bytes);

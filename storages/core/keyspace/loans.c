@@ -10,7 +10,6 @@
 #include "storages/core/keyspace/changes.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
-#include "storages/core/keyspace/waiters.h"
 #include "storages/core/keyspace/whole_databases.h"
 
 /* With their undos, the replies to this much fit into a message that every node can read. */
@@ -114,8 +113,9 @@ const struct loan *loans_newest(const struct loans *loans) {
 bool command_pops(const struct command *command) {
     static const char *const names[] = {"lpop",    "rpop",  "lmpop", "zpopmin",
                                         "zpopmax", "zmpop", "spop"};
-    if (command->blocks_on != 0) return waiters_command_pops(command);
+    /* BLMOVE keeps its element in another key, which needs memory. */
     if ((command->flags & (COMMAND_WRITE | COMMAND_DENYOOM)) != COMMAND_WRITE) return false;
+    if (command->blocks_on != 0) return command->blocks_on != ITEM_STREAM;
     for (size_t i = 0; i < COUNT_OF(names); i++)
         if (strcmp(command->name, names[i]) == 0) return true;
     return false;
@@ -136,15 +136,17 @@ bool loans_is_proposer(const struct loans *loans, uint64_t origin) {
     return loans->proposer == origin;
 }
 
-/* A pop takes from the first of its keys that exists. */
+/* A pop takes from the first of its keys that exists, as far as waiters_may_take() allows. */
 static struct deadline expiry_before_pop(const struct command_call *call) {
     if (call->db >= storages_database_count(call->storages)) return no_deadline;
     struct buffer positions = {0};
     (void)command_key_positions(call->command, call->args, call->count, &positions);
     const struct item *item = NULL;
+    bool is_any_key = call->serves == NULL || storages_replies_as_redis_8(call->storages);
     for (size_t at = 0; at < positions.size && item == NULL; at += sizeof(uint32_t)) {
         struct bytes key = call->args[load_u32(positions.data + at)];
-        if (waiters_may_take(call, key)) item = keyspace_physical(call->storages, call->db, key);
+        if (is_any_key || bytes_equal(key, *call->serves))
+            item = keyspace_physical(call->storages, call->db, key);
         if (item != NULL && keyspace_has_expired(call->storages, item)) item = NULL;
     }
     buffer_clear(&positions);

@@ -26,6 +26,5 @@ storages_sources += files(
   'settings_table.c',
   'waiters.c',
   'subkey_events.c',
-  'watched.c',
   'work.c',
 )

@@ -681,14 +681,13 @@ static struct waiter_answer served_answer(const struct waiters *waiters,
     }
     if (reply_is_discarded(&reply) || waiters->answers.begin == NULL)
         return (struct waiter_answer){reply, waiter->is_deaf};
-    struct waiter_client client = {waiter->client, waiter->protocol,
-                                   waiters_command_pops(waiter->command)};
+    struct waiter_client client = {waiter->client, waiter->protocol, command_pops(waiter->command)};
     return waiters->answers.begin(waiters->answers.driver, &client);
 }
 
 static bool may_borrow(const struct waiters *waiters, const struct waiter *waiter) {
     const struct storages *storages = waiters->storages;
-    if (!loans_are_possible(storages) || !waiters_command_pops(waiter->command)) return false;
+    if (!loans_are_possible(storages) || !command_pops(waiter->command)) return false;
     return origin_is_remote(waiter->origin) ? waiter->borrows
                                             : !loans_is_proposer(storages->loans, waiter->origin);
 }
@@ -870,11 +869,6 @@ void waiters_set_home(struct waiters *waiters, uint64_t origin) {
 
 void waiters_lend_answers(struct waiters *waiters, struct waiters_answers answers) {
     waiters->answers = answers;
-}
-
-/* BLMOVE keeps its element in another key, which needs memory. */
-bool waiters_command_pops(const struct command *command) {
-    return command->blocks_on != ITEM_STREAM && (command->flags & COMMAND_DENYOOM) == 0;
 }
 
 /* A key's name is stored once more in its wait_key. */
@@ -1119,8 +1113,7 @@ bool waiters_load_loans(struct waiters *waiters, struct bytes piece) {
     for (const struct loan *loan = loans_newest(loans); loan != known; loan = loan->older) {
         if (!loan->has_waiter) continue;
         struct waiter *waiter = find_client(waiters, loan->origin, loan->client);
-        if (waiter == NULL || waiter->retries || !waiters_command_pops(waiter->command))
-            return false;
+        if (waiter == NULL || waiter->retries || !command_pops(waiter->command)) return false;
         set_lent(waiters, waiter, true);
     }
     return true;

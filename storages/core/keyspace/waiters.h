@@ -78,7 +78,7 @@ void waiters_set_home(struct waiters *waiters, uint64_t origin);
 struct waiter_client {
     uint64_t id; /* 0: a remote one. Only the reply's limit counts; beyond it there is no text. */
     uint8_t protocol;
-    bool pops; /* waiters_command_pops() */
+    bool pops; /* command_pops() */
 };
 struct waiter_answer {
     struct reply reply; /* its buffer is empty */
@@ -89,8 +89,6 @@ struct waiters_answers {
     void *driver;
 };
 void waiters_lend_answers(struct waiters *waiters, struct waiters_answers answers);
-/* Whether the reply of this blocking command is the only copy of what it takes from a key. */
-bool waiters_command_pops(const struct command *command);
 /* The bytes that a waiting client's command takes; 0 if the client does not wait. */
 size_t waiters_memory_of(const struct waiters *waiters, uint64_t origin, uint64_t client);
 /* The first key on which a client is blocked, lent until it is unblocked. False if it is not. */

@@ -6,7 +6,7 @@
 #include "src/replica/gateway/gateway.h"
 #include "src/replica/session/tracking.h"
 #include "storages/core/keyspace/storages.h"
-#include "storages/core/keyspace/watched.h"
+#include "storages/core/watch/watched.h"
 #include "tests/unit/shards/gateway_results.h"
 
 #define SILENT "CLUSTERDOWN the shard of this key does not answer: not executed"

@@ -7,7 +7,7 @@
 #include "storages/core/cluster/shard_planted.h"
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/keyspace/events.h"
-#include "storages/core/keyspace/watched.h"
+#include "storages/core/watch/watched.h"
 #include "storages/map/map.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"

@@ -6,10 +6,10 @@
 #include <stdio.h>
 
 #include "storages/core/keyspace/state.h"
-#include "storages/core/keyspace/watched.h"
 #include "storages/core/rdb/rdb_codec.h"
 #include "storages/core/rdb/rdb_dump.h"
 #include "storages/core/rdb/rdb_format.h"
+#include "storages/core/watch/watched.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 #include "tests/unit/fixtures/storages_fixture.h"

@@ -1,5 +1,5 @@
 /* watched.c: see watched.h. */
-#include "storages/core/keyspace/watched.h"
+#include "storages/core/watch/watched.h"
 
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/keyspace/field_schedule.h"

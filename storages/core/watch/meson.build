@@ -1,0 +1,3 @@
+storages_sources += files(
+  'watched.c',
+)

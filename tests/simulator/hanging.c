@@ -9,6 +9,7 @@
  *
  * To see who gets an element, the blocking pops in the simulator's registry are wrapped. */
 #include "src/replica/state/replica_internal.h"
+#include "storages/core/keyspace/loans.h"
 #include "tests/simulator/world.h"
 
 enum { REPORT_INTERVAL_US = 250 * 1000, CALM_DELAY_US = 400, WRAPPED_MAX = 1024 };

@@ -693,6 +693,36 @@ static bool load_incomplete(struct storages *storages, struct aux_field field) {
 static const struct state_part incomplete_part = {
     .name = RDB_AUX_INCOMPLETE, .save = save_incomplete, .load = load_incomplete};
 
+/* --- the stamps of the databases (stamps.h), as 16-bit numbers -------------------------------- */
+
+/* Without the zeros at the end. */
+static struct bytes stamps_in_use(const struct storages *storages) {
+    const uint16_t *stamps = storages->stamps.databases;
+    size_t count = STORAGES_DATABASES_MAX;
+    while (count > 0 && stamps[count - 1] == 0)
+        count--;
+    return bytes_of(stamps, count * sizeof(*stamps));
+}
+
+static void save_stamps(const struct storages *storages, struct part_writer *writer) {
+    buffer_append_bytes(&writer->value, stamps_in_use(storages));
+}
+
+static bool load_stamps(struct storages *storages, struct aux_field field) {
+    if (field.value.size == 0 || field.value.size > sizeof(storages->stamps.databases))
+        return false;
+    memcpy(storages->stamps.databases, field.value.data, field.value.size);
+    return stamps_in_use(storages).size == field.value.size;
+}
+
+static uint64_t digest_stamps(const struct storages *storages, uint64_t digest) {
+    struct bytes stamps = stamps_in_use(storages);
+    return stamps.size == 0 ? digest : hash_chain(digest, hash_bytes(stamps, 0));
+}
+
+static const struct state_part stamps_part = {
+    .name = RDB_AUX_DB_STAMPS, .save = save_stamps, .load = load_stamps, .digest = digest_stamps};
+
 /* --- the two orders: both are released formats, so add new rows at the end -------------------- */
 
 /* clang-format off */
@@ -727,6 +757,7 @@ static const struct state_part *const file_order[] = {
     &restore_part,
     &incomplete_part,
     &loans_part,
+    &stamps_part,
 };
 
 static const struct state_part *const digest_order[] = {
@@ -751,6 +782,7 @@ static const struct state_part *const digest_order[] = {
     &kills_part,
     &restore_part,
     &loans_part,
+    &stamps_part,
 };
 /* clang-format on */
 

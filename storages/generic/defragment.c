@@ -22,7 +22,7 @@ static void defragment_key(struct storages *storages, uint8_t db, uint32_t posit
         step->left = 0;
     } else {
         void *value = storages_class(storages, type)->defragment(item_value(item), step);
-        item_set_word(item, (uintptr_t)value);
+        item_set_aggregate(item, value, item_stamp(item));
     }
     field_schedule_relocate(storages, db, item);
 }

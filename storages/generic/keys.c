@@ -105,7 +105,7 @@ static void run_scan(struct command_call *call) {
     if (!scan_parse_cursor(call, 1, &request)) return;
     if (!scan_parse_options(call, 2, true, &request)) return;
     const struct table *table = call_table(call);
-    struct scan_range range = scan_range(&request, table_span(table));
+    struct scan_range range = scan_range(&request, NULL, table_span(table));
     scan_reply_open(&request, (struct bytes){0}, range.end);
     uint64_t count = 0;
     for (uint32_t i = range.start; i > range.end; i--) {

@@ -490,6 +490,10 @@ static size_t class_memory(const void *value) {
     return own + table_memory(map->table) + sized_entries_memory(map->table, entry_size);
 }
 
+static bool class_has_pages(const void *value) {
+    return !map_is_packed(value);
+}
+
 static const struct table *class_elements(const void *value) {
     const struct map *map = map_pairs(value);
     return map->packed == NULL ? map->table : NULL;
@@ -594,6 +598,7 @@ const struct item_class map_class = {
     .effort = class_effort,
     .extent = map_extent,
     .elements = class_elements,
+    .has_pages = class_has_pages,
     .check = class_check,
     .field_expiry = &map_field_expiry,
     .is_read_by_patterns = true,

@@ -448,7 +448,7 @@ static void run_hscan(struct command_call *call) {
     if (!scan_parse_options(call, 3, false, &request)) return;
 
     struct scan_range range = {0, 0};
-    if (!map_is_packed(map)) range = scan_range(&request, map_span(map));
+    if (!map_is_packed(map)) range = scan_range(&request, &call->args[1], map_span(map));
     scan_reply_open(&request, call->args[1], range.end);
     uint64_t elements = map_is_packed(map) ? scan_packed(&request, call->reply, map) : 0;
     for (uint32_t position = range.start; position > range.end; position--) {

@@ -391,6 +391,10 @@ static const struct table *class_elements(const void *value) {
     return as_table(value);
 }
 
+static bool class_has_pages(const void *value) {
+    return !set_is_integers(value);
+}
+
 static uint64_t class_effort(const void *value) {
     return as_table(value) == NULL ? 1 : set_size(value);
 }
@@ -491,5 +495,6 @@ const struct item_class set_class = {
     .elements = class_elements,
     .check = class_check,
     .fits_listpack = class_fits_listpack,
+    .has_pages = class_has_pages,
     .copy_expansion = 2, /* as a large sorted set */
 };

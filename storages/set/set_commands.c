@@ -416,7 +416,7 @@ static void run_sscan(struct command_call *call) {
     if (set_is_integers(set))
         work_add(call->storages, (uint64_t)set_span(set) * COST_VISIT);
     else
-        range = scan_range(&request, set_span(set));
+        range = scan_range(&request, &call->args[1], set_span(set));
     scan_reply_open(&request, call->args[1], range.end);
     uint64_t elements = 0;
     for (uint32_t i = 0; set_is_integers(set) && i < set_span(set); i++)

@@ -14,7 +14,8 @@ enum key_flag {
     KEY_IS_TEXT = 1 << 2,   /* a string that is not stored as an integer, even if it is one */
     KEY_IS_RAW = 1 << 3,    /* such a text whose encoding is "raw" */
     KEY_FREQUENCY = 1 << 4, /* its usage is an LFU counter */
-    KEY_FLAGS = (1 << 5) - 1,
+    KEY_HAS_STAMP = 1 << 5, /* from LEVEL_OF_TABLE_STAMPS on */
+    KEY_FLAGS = (1 << 6) - 1,
 };
 
 /* --- writing ---------------------------------------------------------------------------------- */
@@ -27,8 +28,9 @@ void slot_format_put_end(struct buffer *out) {
     wire_put_u8(out, END_MARK);
 }
 
-struct slot_writer slot_writer_begin(const struct storages *storages) {
-    return (struct slot_writer){.storages = storages, .output = rdb_output_create(false)};
+struct slot_writer slot_writer_begin(const struct storages *storages, bool has_stamps) {
+    return (struct slot_writer){
+        .storages = storages, .output = rdb_output_create(false), .has_stamps = has_stamps};
 }
 
 static uint8_t flags_of(const struct storages *storages, const struct item *item) {
@@ -43,10 +45,14 @@ static uint32_t usage_of(const struct key_usage *usage, const struct item *item)
     return usage->by_frequency ? key_usage_frequency(usage, item) : key_usage_idle_s(usage, item);
 }
 
-static void put_head(const struct storages *storages, const struct item *item, struct buffer *out) {
+static void put_head(const struct slot_writer *writer, const struct item *item, struct buffer *out) {
+    const struct storages *storages = writer->storages;
     uint32_t usage = usage_of(&storages->access, item);
-    wire_put_u8(out, flags_of(storages, item));
+    bool has_stamp = writer->has_stamps && stamps_apply_to(storages, item);
+    uint16_t stamp = has_stamp ? stamps_of_key(storages, 0, item) : 0;
+    wire_put_u8(out, flags_of(storages, item) | (stamp != 0 ? KEY_HAS_STAMP : 0));
     buffer_append(out, &usage, USAGE_SIZE);
+    if (stamp != 0) buffer_append(out, &stamp, sizeof(stamp));
     if (item->flags & ITEM_DEADLINE) buffer_append_u64(out, (uint64_t)item_deadline(item).at_ms);
     wire_put_sized(out, item_key_span(item));
 }
@@ -57,7 +63,7 @@ bool slot_writer_put_part(struct slot_writer *writer, const struct item *item, s
     size_t end = out->size + RDB_PIECE;
     writer->output->out = out;
     if (!writer->is_in_key) {
-        put_head(writer->storages, item, out);
+        put_head(writer, item, out);
         wire_put_u8(out, (uint8_t)codec->form_of(value));
         writer->walk = (struct rdb_walk){0};
         writer->is_in_key = true;
@@ -82,6 +88,7 @@ void slot_writer_end(struct slot_writer *writer) {
 
 struct key_head {
     uint8_t flags, type;
+    uint16_t stamp;
     uint32_t usage;
     struct deadline deadline;
     struct bytes name;
@@ -124,6 +131,7 @@ static bool read_head(struct rdb_input *input, struct key_head *head) {
     struct wire wire = {.rest = unread(input)};
     uint8_t flags = head->flags = wire_u8(&wire);
     head->usage = (uint32_t)wire_number(&wire, USAGE_SIZE);
+    head->stamp = flags & KEY_HAS_STAMP ? (uint16_t)wire_number(&wire, sizeof(head->stamp)) : 0;
     head->deadline = no_deadline;
     if (flags & KEY_EXPIRES) {
         head->deadline = (struct deadline){(int64_t)wire_u64(&wire), (flags & KEY_HAS_DATE) != 0};
@@ -191,7 +199,11 @@ bool slot_reader_next(struct slot_reader *reader, struct slot_key *key) {
         !read_head(&reader->input, &head) || !read_value(&reader->loader, head.type);
     if (reader->is_malformed) return false;
     *key = (struct slot_key){head.name, take_item(&reader->loader, &head)};
-    return true;
+    const struct storages *storages = reader->loader.storages;
+    reader->is_malformed =
+        !stamps_adopt(storages, key->item, head.stamp) && (head.flags & KEY_HAS_STAMP) != 0;
+    if (reader->is_malformed) slot_item_destroy(storages, key->item);
+    return !reader->is_malformed;
 }
 
 bool slot_reader_end(struct slot_reader *reader) {

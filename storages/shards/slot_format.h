@@ -1,10 +1,11 @@
 /* slot_format.h: the encoding of the keys that move between shards. It is stored in logs and
- * snapshots, so a change needs a new version byte and a feature level.
+ * snapshots, so a change needs a feature level, and a new flag or version byte.
  *
  *     1 byte    version: 1
  *     for each key:
  *       1 byte    flags (slot_format.c)
  *       3 bytes   idle seconds or LFU counter
+ *       2 bytes   stamp (stamps.h), if a flag says so
  *       8 bytes   expiry, if a flag says so
  *       4 bytes   size of the key; then the key
  *       1 byte    RDB type; then the value and its hamok-extra fields, as in a snapshot
@@ -24,13 +25,14 @@ struct slot_writer {
     const struct storages *storages;
     struct rdb_output *output;
     struct rdb_walk walk;
+    bool has_stamps; /* the reader has LEVEL_OF_TABLE_STAMPS */
     bool is_in_key, has_last_element;
 };
 
 void slot_format_put_start(struct buffer *out);
 void slot_format_put_end(struct buffer *out);
 
-struct slot_writer slot_writer_begin(const struct storages *storages);
+struct slot_writer slot_writer_begin(const struct storages *storages, bool has_stamps);
 /* Appends the next part of the item, about RDB_PIECE bytes, and returns true after the last one.
  * Nothing may change or move between the parts. The same value always has the same parts. */
 bool slot_writer_put_part(struct slot_writer *writer, const struct item *item, struct buffer *out);

@@ -158,7 +158,7 @@ void slot_transfer_encode(struct storages *storages, struct slot_range range,
         begin_names(storages, range, copy);
         slot_format_put_start(&copy->keys);
     }
-    struct slot_writer writer = slot_writer_begin(storages);
+    struct slot_writer writer = slot_writer_begin(storages, copy->has_stamps);
     uint64_t bytes_before = copy->load.bytes;
     const struct item *item;
     while ((item = next_listed(storages, range, copy)) != NULL &&
@@ -209,7 +209,7 @@ bool slot_transfer_advance(struct storages *storages, struct slot_range range,
     /* With room for a last part, the buffer never doubles. */
     (void)buffer_reserve(&copy->keys, copy->memory_bytes + RDB_PIECE + 2 * (size_t)RDB_LONG);
     if (copy->offset == 0) slot_format_put_start(&copy->keys);
-    struct slot_writer writer = slot_writer_begin(storages);
+    struct slot_writer writer = slot_writer_begin(storages, copy->has_stamps);
     struct buffer part = {0};
     bool is_intact = true;
     const struct item *item;

@@ -35,6 +35,7 @@ uint32_t slot_transfer_find_outside(const struct storages *storages,
  * are only measured at first, and are then encoded again, one window at a time. */
 struct slot_copy {         /* zeroed: not begun */
     uint64_t memory_bytes; /* set by the caller before it begins; 0: no limit */
+    bool has_stamps;       /* likewise: the target has LEVEL_OF_TABLE_STAMPS */
     uint64_t size;         /* of all bytes so far; at least one */
     struct slot_load load;
     bool is_complete;   /* `size` and `load` are final */

@@ -27,10 +27,10 @@ enum {
 
 struct cursor {
     uint32_t slot;
-    /* 1, plus the number of times that the slot has moved while it was being scanned. Because it is
-     * never 0, a cursor is larger than those of a single group, which are positions. */
+    /* 1, plus the number of times that the scan of the slot has begun again. It is never 0, unlike
+     * these bits in the cursor of a single group (scan.c). */
     uint32_t attempt;
-    uint32_t epoch;
+    uint32_t epoch;    /* of the slot, plus the stamp of the database (stamps.h) */
     uint32_t position; /* the slot's keys below it are still to come; 0: all of them */
 };
 
@@ -154,13 +154,6 @@ static void scan_within_slot(struct part *part, struct cursor cursor, uint64_t k
     buffer_clear(&positions);
 }
 
-/* Each attempt takes larger portions, so a scan ends however often its slots move. */
-static uint64_t portion_of(const struct part *part, uint32_t attempt, uint32_t keys) {
-    static const uint32_t calls_max[] = {[1] = UINT32_MAX, [2] = 256, [3] = 16, [4] = 1};
-    uint64_t least = ((uint64_t)keys + calls_max[attempt] - 1) / calls_max[attempt];
-    return least > (uint64_t)part->request.count ? least : (uint64_t)part->request.count;
-}
-
 static void scan(struct part *part) {
     const struct storages *storages = part->call->storages;
     struct cursor cursor = decode_cursor(part->request.cursor);
@@ -169,7 +162,7 @@ static void scan(struct part *part) {
         begin_reply(part, encode_cursor(cursor), (uint64_t)part->request.count);
         return;
     }
-    uint32_t epoch = low_bits(storages->shards->epochs[cursor.slot], EPOCH_BITS);
+    uint32_t epoch = low_bits(storages->shards->epochs[cursor.slot] + storages->stamps.databases[0], EPOCH_BITS);
     if (cursor.position != 0 && cursor.epoch != epoch &&
         !INJECTED(storages->planted_shards, SHARD_PLANTED_SCAN_IGNORES_EPOCHS)) {
         cursor.position = 0;
@@ -177,7 +170,7 @@ static void scan(struct part *part) {
     }
     cursor.epoch = epoch;
     uint32_t keys = slot_index_count(part->index, (uint16_t)cursor.slot);
-    uint64_t portion = portion_of(part, cursor.attempt, keys);
+    uint64_t portion = scan_page_size(&part->request, cursor.attempt - 1, keys);
     if (cursor.position == 0 && keys <= portion)
         scan_whole_slots(part, cursor.slot, end);
     else

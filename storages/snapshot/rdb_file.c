@@ -135,6 +135,8 @@ void rdb_put_key(const struct storages *storages, struct rdb_output *output,
     if (UNLIKELY(size > RDB_LONG) && codec->type != ITEM_SET &&
         output->level >= LEVEL_OF_PACKED_SIZES)
         rdb_put_packed_size(output, size);
+    if (UNLIKELY(item_stamp(item) != 0))
+        rdb_put_aux_number(output, RDB_AUX_STAMP, item_stamp(item));
     struct deadline deadline = item_deadline(item);
     int64_t offset_ms = deadline.is_date ? 0 : output->offset_ms;
     struct key_head head = {

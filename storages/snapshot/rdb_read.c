@@ -74,6 +74,7 @@ struct rdb_reader {
     bool has_deadline, is_date;
     uint32_t use_opcode; /* of the next key: RDB_IDLE, RDB_FREQUENCY or 0 */
     uint64_t use;
+    uint64_t stamp; /* of the next key */
     int64_t deadline_ms;                 /* as it stands in the file: wall time */
     struct waiting waiting[WAITING_MAX]; /* a ring, the oldest at waiting_first */
     unsigned waiting_first, waiting_count;
@@ -174,6 +175,7 @@ static enum rdb_progress next_key(struct rdb_reader *reader) {
     reader->has_key = false;
     reader->has_deadline = reader->is_date = false;
     reader->use_opcode = 0;
+    reader->stamp = 0;
     reader->loader.packed_size = 0;
     rdb_input_trim(&reader->input);
     rdb_trim(&reader->key);
@@ -273,6 +275,13 @@ static enum rdb_progress put_item(struct rdb_reader *reader, struct item *item) 
     if (!fits) {
         keyspace_release(reader->storages, item);
         return malformed(reader, "invalid expiry for a Hamok snapshot");
+    }
+    if (UNLIKELY(reader->stamp != 0)) {
+        if (!stamps_apply_to(reader->storages, item)) {
+            keyspace_release(reader->storages, item);
+            return malformed(reader, "invalid stamp for a Hamok snapshot");
+        }
+        item_set_stamp(item, (uint16_t)reader->stamp);
     }
     if (reader->has_deadline)
         item_set_deadline(item, (struct deadline){deadline_as_kept(reader), reader->is_date});
@@ -624,6 +633,10 @@ static enum rdb_progress take_our_field(struct rdb_reader *reader, struct bytes 
         return parse_forms(reader, value) ? RDB_GO_ON : malformed(reader, wrong);
     if (bytes_equal(name, BYTES(RDB_AUX_PACKED)))
         return rdb_take_packed_size(&reader->loader, value) ? RDB_GO_ON : malformed(reader, wrong);
+    if (bytes_equal(name, BYTES(RDB_AUX_STAMP)))
+        return number_parse_u64(value, &reader->stamp) && reader->stamp <= UINT16_MAX
+                   ? RDB_GO_ON
+                   : malformed(reader, wrong);
     if (bytes_equal(name, BYTES(RDB_AUX_DIGEST))) {
         reader->has_digest = true;
         return rdb_parse_digest(value, &reader->digest_in_file) ? RDB_GO_ON

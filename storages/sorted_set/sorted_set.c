@@ -487,6 +487,10 @@ static size_t class_memory(const void *value) {
            table_entries_memory(set->table);
 }
 
+static bool class_has_pages(const void *value) {
+    return !sorted_set_is_packed(value);
+}
+
 /* Nodes of the tree hold many members each: freeing them adds little. */
 static const struct table *class_elements(const void *value) {
     const struct sorted_set *set = value;
@@ -590,5 +594,6 @@ const struct item_class sorted_set_class = {
     .extent = sorted_set_extent,
     .prefetch = class_prefetch,
     .elements = class_elements,
+    .has_pages = class_has_pages,
     .check = class_check,
 };

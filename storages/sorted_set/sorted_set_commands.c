@@ -506,7 +506,7 @@ static void run_zscan(struct command_call *call) {
     if (!scan_parse_options(call, 3, false, &request)) return;
 
     bool is_packed = sorted_set_is_packed(opened.set);
-    struct scan_range range = scan_range(&request, sorted_set_span(opened.set));
+    struct scan_range range = scan_range(&request, &call->args[1], sorted_set_span(opened.set));
     if (is_packed) range = (struct scan_range){sorted_set_size(opened.set), 0};
     scan_reply_open(&request, call->args[1], range.end);
     uint64_t replied = 0;

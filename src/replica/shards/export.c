@@ -138,9 +138,17 @@ static void note_oversized(struct replica *replica, uint16_t slot) {
                   (long long)storages_settings(replica->storages)->cluster_migration_max_slot_size);
 }
 
+static bool target_has_level(struct replica *replica, const struct shard_step *step,
+                             uint32_t level) {
+    return storages_shards(replica->storages)->records[step->target].status.level >= level ||
+           shards_link(replica, step->target)->status.level >= level;
+}
+
 /* Copies one portion. False if more follow, or if the step has been ended. */
 static bool make_copy(struct replica *replica, const struct shard_step *step) {
     struct shard_export *export = export_of(replica);
+    if (export->copy.size == 0)
+        export->copy.has_stamps = target_has_level(replica, step, LEVEL_OF_TABLE_STAMPS);
     if (!claiming_make_copy(replica, step, &export->copy))
         slot_transfer_encode(replica->storages, step->range, &export->copy,
                              replica->config.shards.portion_bytes);
@@ -176,8 +184,7 @@ static enum shard_message_kind piece_kind(struct replica *replica, const struct 
     struct shard_state *state = storages_shards(replica->storages);
     const struct shard_job *job = shards_find_job(state, step->job);
     bool is_supported = storages_level(replica->storages) >= LEVEL_OF_EVICT_OPTION &&
-                        (state->records[step->target].status.level >= LEVEL_OF_EVICT_OPTION ||
-                         shards_link(replica, step->target)->status.level >= LEVEL_OF_EVICT_OPTION);
+                        target_has_level(replica, step, LEVEL_OF_EVICT_OPTION);
     return is_supported && job != NULL && !job->may_evict ? MESSAGE_SPARE_PIECE : MESSAGE_PIECE;
 }
 

@@ -175,13 +175,14 @@ struct deadline item_deadline(const struct item *item) {
 
 void *item_value(const struct item *item) {
     CHECK(item_type_of(item) != ITEM_RECORD);
-    return (void *)(uintptr_t)item_word(item);
+    return item_aggregate(item);
 }
 
 uint64_t keyspace_key_digest(const struct item *item) {
     uint64_t digest = hash_bytes(item_key_span(item), item_type_of(item));
     struct deadline deadline = item_deadline(item);
     digest = hash_chain(digest, (uint64_t)deadline.at_ms);
+    if (UNLIKELY(item_stamp(item) != 0)) digest = hash_chain(digest, item_stamp(item) + 1u);
     return deadline.is_date ? hash_chain(digest, 1) : digest;
 }
 
@@ -258,6 +259,7 @@ static void add_to_deadlines(struct storages *storages, uint8_t db, struct item 
 static inline void note_loss(struct storages *storages, uint8_t db, struct item *item) {
     if (item_type_of(item) == ITEM_RECORD) return;
     note_module_key(storages, db, item, -1);
+    stamps_note_removal(storages, item);
     field_schedule_remove(storages, db, item);
     if (UNLIKELY(storages->is_waited_for) &&
         storages_class(storages, item_type_of(item))->wakes_on_removal)
@@ -351,7 +353,9 @@ static void put_item(struct storages *storages, uint8_t db, struct item *item, b
     key_usage_begin(&storages->access, item);
     note_module_key(storages, db, item, 1);
     if (position == TABLE_NONE) {
+        uint32_t span = UNLIKELY(storages->stamps.next != 0) ? table_span(database->table) : 0;
         position = link_item(storages, db, item, hash);
+        if (position < span) stamps_note_successor(storages, item); /* It has refilled its hole. */
         keyspace_mix_operation(storages, OPERATION_ADD, db, position);
         note_new(storages, db, key);
         return;
@@ -362,6 +366,7 @@ static void put_item(struct storages *storages, uint8_t db, struct item *item, b
         is_new = true;
     }
     note_loss(storages, db, old);
+    stamps_note_successor(storages, item);
     if (is_new)
         note_new(storages, db, key);
     else
@@ -642,6 +647,7 @@ void keyspace_flush(struct command_call *call, uint8_t db) {
     uint64_t keys = table_size(database->table);
     storages->flushed_keys |= keys > 0;
     loans_note_flush(storages->loans, db);
+    stamps_note_new_table(call, db);
     if (database->table != storages->no_keys) detach_database(storages, db);
     if (db == 0 && storages->catalog->drop_indexes != NULL)
         storages->catalog->drop_indexes(storages);
@@ -657,6 +663,8 @@ void keyspace_end_flush(struct command_call *call) {
 
 void keyspace_swap(struct command_call *call, uint8_t a, uint8_t b) {
     struct storages *storages = call->storages;
+    stamps_note_new_table(call, a);
+    stamps_note_new_table(call, b);
     struct database swapped = storages->databases[a];
     storages->databases[a] = storages->databases[b];
     storages->databases[b] = swapped;

@@ -150,6 +150,7 @@ struct item *item_take_value(struct item *item, struct bytes key) {
         taken = item_create(key, item_type_of(item), flags, item_word(item), (struct bytes){0});
         if (record_is_external(item))
             store_u32(external_size(taken), load_u32(external_size(item)));
+        if (flags & ITEM_AGGREGATE) item_set_stamp(taken, 0); /* It belongs to the old name. */
     } else {
         taken = item_create(key, item_type_of(item), flags, 0, inline_value(item));
     }

@@ -4,7 +4,7 @@
  *
  *     8 bytes   flags, last access, key size, and the size of a record or the type of an aggregate
  *    12 bytes   deadline and its place in the heap of deadlines   (ITEM_DEADLINE)
- *     8 bytes   the word: a large integer, or a pointer to the value   (ITEM_WORD)
+ *     8 bytes   the word: a large integer, or a pointer to the value and a stamp   (ITEM_WORD)
  *     8 bytes   sizes of key and value, if one needs more than 16 bits   (ITEM_LONG)
  *               the key, then a record's text or 32-bit integer, unless it has a word
  *
@@ -83,6 +83,21 @@ static inline uint64_t item_word(const struct item *item) {
 static inline void item_set_word(struct item *item, uint64_t word) {
     CHECK(item->flags & ITEM_WORD);
     store_u64(item->rest + item_word_offset(item->flags), word);
+}
+/* The word of an aggregate has the value's address, and above it the stamp (stamps.h). */
+enum { ITEM_STAMP_SHIFT = 48 };
+static inline void *item_aggregate(const struct item *item) {
+    return (void *)(uintptr_t)(item_word(item) & ((UINT64_C(1) << ITEM_STAMP_SHIFT) - 1));
+}
+static inline uint16_t item_stamp(const struct item *item) {
+    return item->flags & ITEM_AGGREGATE ? (uint16_t)(item_word(item) >> ITEM_STAMP_SHIFT) : 0;
+}
+static inline void item_set_aggregate(struct item *item, void *value, uint16_t stamp) {
+    CHECK(item->flags & ITEM_AGGREGATE);
+    item_set_word(item, (uintptr_t)value | (uint64_t)stamp << ITEM_STAMP_SHIFT);
+}
+static inline void item_set_stamp(struct item *item, uint16_t stamp) {
+    item_set_aggregate(item, item_aggregate(item), stamp);
 }
 static inline struct bytes item_key_span(const struct item *item) {
     size_t offset = item_key_offset(item->flags);

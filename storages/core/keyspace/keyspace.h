@@ -109,6 +109,8 @@ struct item_class {
     void (*prefetch)(const void *value, unsigned stage);
     /* Whether Redis 8 would keep the value in a listpack, although `encoding` names another. */
     bool (*fits_listpack)(struct storages *storages, const void *value);
+    /* For a type with a scan: whether the value is returned in pages. It is equal on all nodes. */
+    bool (*has_pages)(const void *value);
     /* Bytes to add to `logical_size` that depend on a cluster setting. */
     uint64_t (*overhead_size)(const void *value, const struct storages_settings *settings);
     /* The part of `logical_size` that a node-local form may not take. It is equal on all nodes. */

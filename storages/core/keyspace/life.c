@@ -407,6 +407,7 @@ static void check_item(const struct storages *storages, const struct item *item)
 
 void storages_check(struct storages *storages) {
     CHECK(database_set_is_empty(&storages->unit_databases));
+    CHECK(!storages->stamps.is_unit_open);
     CHECK(table_span(storages->no_keys) == 0);
     CHECK(storages->effects.phase == ENCODER_IDLE);
     CHECK(storages->feeds.changes.size == 0);

@@ -146,7 +146,10 @@ void storages_run(struct command_call *call) {
         meter_run(&storages->meter, call);
     if (UNLIKELY(storages->work.is_refused)) work_reply_refusal(call, mark);
     if (call->command->place != COMMAND_LOG || call->only_reads) return;
-    if (!call->in_group) storages_unit_end(storages);
+    if (!call->in_group)
+        storages_unit_end(storages);
+    else if (UNLIKELY(storages->stamps.is_unit_open))
+        stamps_end_command(call);
     if (LIKELY(storages->garbage.size == 0)) return;
     storages_free_some(storages, free_elements_per_command);
     if (!(call->command->flags & COMMAND_SCRIPTED))
@@ -198,7 +201,20 @@ void storages_unit_end(struct storages *storages) {
     if (changes_are_tracked(storages)) changes_commit(storages);
     if (UNLIKELY(storages->unit_serves)) waiters_serve(storages);
     fill_holes(storages);
+    if (UNLIKELY(storages->stamps.is_unit_open)) stamps_end_unit(storages);
     storages->work.unit_messages = 0;
+}
+
+static void fill_holes_early(struct storages *storages) {
+    struct database_set databases = storages->unit_databases;
+    struct noted_key noted;
+    for (size_t at = 0; at < storages->unit_noted.size; at += sizeof(noted) + noted.key_size) {
+        memcpy(&noted, storages->unit_noted.data + at, sizeof(noted));
+        database_set_add(&databases, (uint8_t)noted.db);
+    }
+    for (uint8_t db; database_set_pop(&databases, &db);)
+        stamps_note_lost_holes(storages, db);
+    fill_holes(storages);
 }
 
 void storages_limit_holes(struct storages *storages) {
@@ -209,5 +225,5 @@ void storages_limit_holes(struct storages *storages) {
                       size > meter->limit.process_bytes / 256 &&
                       (int64_t)size > meter->gate.logged.exhausted_room / 8;
     if (UNLIKELY(size > HOLES_BYTES_MAX || lacks_room) && storages->level >= LEVEL_OF_LIMITS)
-        fill_holes(storages);
+        fill_holes_early(storages);
 }

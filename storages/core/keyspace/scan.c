@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/core/structures/scan_memory.h"
 #include "storages/core/structures/settings.h"
@@ -75,12 +76,49 @@ bool scan_matches(const struct scan_request *request, struct bytes text) {
     return !request->has_pattern || work_match(request->call, request->pattern, text);
 }
 
-struct scan_range scan_range(const struct scan_request *request, uint32_t span) {
+/* A cursor has 53 bits, so that it survives as a double. The lowest 33 are those of scan_memory.h,
+ * and the next two count the restarts. The stamp is split around two bits that stay clear, because
+ * they mark a cursor of slot_walk.c. */
+enum { RESTARTS_SHIFT = 33, STAMP_LOW_SHIFT = 35, STAMP_HIGH_SHIFT = 39, STAMP_LOW_BITS = 2 };
+
+static uint64_t upper_bits_of(uint16_t stamp, uint32_t restarts) {
+    uint64_t low = stamp & ((1u << STAMP_LOW_BITS) - 1), high = stamp >> STAMP_LOW_BITS;
+    return high << STAMP_HIGH_SHIFT | low << STAMP_LOW_SHIFT | (uint64_t)restarts << RESTARTS_SHIFT;
+}
+
+/* Returns the number of restarts. */
+static uint32_t take_upper_bits(struct scan_request *request, const struct bytes *key) {
+    const struct command_call *call = request->call;
+    const struct storages *storages = call->storages;
+    uint16_t stamp =
+        key == NULL ? storages->stamps.databases[call->db]
+                    : stamps_of_key(storages, call->db, keyspace_physical(storages, call->db, *key));
+    uint64_t cursor = request->cursor;
+    uint32_t restarts = cursor >> RESTARTS_SHIFT & SCAN_RESTARTS_MAX;
+    request->cursor &= (UINT64_C(1) << RESTARTS_SHIFT) - 1;
+    if (cursor != 0 && cursor != (request->cursor | upper_bits_of(stamp, restarts))) {
+        bool is_ours = (cursor & ~upper_bits_of(UINT16_MAX, SCAN_RESTARTS_MAX)) == request->cursor;
+        restarts = is_ours ? restarts + (restarts < SCAN_RESTARTS_MAX) : 0;
+        request->cursor = 0;
+    }
+    request->upper_bits = upper_bits_of(stamp, restarts);
+    return restarts;
+}
+
+uint64_t scan_page_size(const struct scan_request *request, uint32_t restarts, uint32_t size) {
+    static const uint32_t calls_max[SCAN_RESTARTS_MAX + 1] = {UINT32_MAX, 256, 16, 1};
+    uint64_t least = ((uint64_t)size + calls_max[restarts] - 1) / calls_max[restarts];
+    return least > (uint64_t)request->count ? least : (uint64_t)request->count;
+}
+
+struct scan_range scan_range(struct scan_request *request, const struct bytes *key, uint32_t span) {
+    bool has_stamps = command_has_level(request->call, LEVEL_OF_TABLE_STAMPS);
+    uint64_t size = scan_page_size(request, has_stamps ? take_upper_bits(request, key) : 0, span);
     uint64_t position = request->cursor;
     if (command_has_level(request->call, LEVEL_OF_SCAN_MEMORY))
         position = scan_cursor_position(position);
     uint32_t start = position == 0 || position > span ? span : (uint32_t)position;
-    uint32_t end = request->count < start ? start - (uint32_t)request->count : 0;
+    uint32_t end = size < start ? start - (uint32_t)size : 0;
     work_add(request->call->storages, (uint64_t)(start - end) * COST_VISIT);
     return (struct scan_range){start, end};
 }
@@ -103,6 +141,7 @@ void scan_reply_open(struct scan_request *request, struct bytes key, uint32_t en
         cursor = request->record == NULL ? scan_cursor_of(end)
                                          : scan_memory_cursor(call->scans, request->record);
     }
+    if (cursor != 0) cursor |= request->upper_bits;
     reply_array(call->reply, 2);
     reply_bulk_integer(call->reply, (int64_t)cursor);
     request->mark = reply_deferred_open(call->reply);

@@ -3,7 +3,8 @@
  * A cursor is a position: the walk goes from the end of a dense table to its start, so the
  * positions below the cursor are still to come; 0 asks for the end and says "done" (SAFETY 25).
  * Packed values answer whole, with cursor 0, whatever cursor came in. A read outside the log may
- * add the number of a record that keeps it from repeating elements (scan_memory.h). */
+ * add the number of a record that keeps it from repeating elements (scan_memory.h). The upper bits
+ * have the table's stamp (stamps.h), and the scan begins again if that has changed. */
 #pragma once
 
 #include "storages/core/command/command.h"
@@ -18,6 +19,7 @@ struct scan_request {
      * scan_parse_options(). `names_only`: it was given. */
     const char *names_only_option;
     bool names_only;
+    uint64_t upper_bits;        /* of the next cursor; scan_range() takes them out of `cursor` */
     struct scan_record *record; /* NULL: this node does not remember the scan */
     size_t mark;                /* of the reply's array of elements */
 };
@@ -40,7 +42,13 @@ bool scan_matches(const struct scan_request *request, struct bytes text);
 struct scan_range {
     uint32_t start, end;
 };
-struct scan_range scan_range(const struct scan_request *request, uint32_t span);
+/* `key` is NULL for SCAN. */
+struct scan_range scan_range(struct scan_request *request, const struct bytes *key, uint32_t span);
+
+/* The size of a page, for a table of `size` elements whose scan has begun again so many times. It
+ * grows with each restart, and after SCAN_RESTARTS_MAX it is the whole table, so every scan ends. */
+enum { SCAN_RESTARTS_MAX = 3 };
+uint64_t scan_page_size(const struct scan_request *request, uint32_t restarts, uint32_t size);
 
 /* The reply of a call that visits a table down to the position `end`. `key` is empty for SCAN. In
  * between, reply with each element for which scan_is_new() returns true. */

@@ -9,6 +9,7 @@
 #include "storages/core/keyspace/catalog.h"
 #include "storages/core/keyspace/deadlines.h"
 #include "storages/core/keyspace/key_usage.h"
+#include "storages/core/keyspace/stamps.h"
 #include "storages/core/keyspace/view_hooks.h"
 #include "storages/core/scripts/libraries.h"
 #include "storages/core/scripts/scripts.h"
@@ -124,6 +125,7 @@ struct storages {
     struct storages_settings settings;
     struct renamed_commands renamed_commands;
     struct key_usage access;
+    struct stamps stamps;
     bool runs_source; /* inside storages_run_from_source() */
     bool runs_valkey; /* the running command comes from a Valkey's stream or append-only file */
     struct source_state source;

@@ -188,8 +188,7 @@ unsigned rdb_file_version(const struct storages *storages);
 const struct item_class *rdb_class_above_level(const struct storages *storages, uint32_t level);
 
 static inline const void *rdb_value_of(const struct item *item) {
-    return item_type_of(item) == ITEM_RECORD ? (const void *)item
-                                             : (const void *)(uintptr_t)item_word(item);
+    return item_type_of(item) == ITEM_RECORD ? (const void *)item : item_aggregate(item);
 }
 
 static inline uint32_t rdb_packed_size(const struct rdb_codec *codec, const struct item *item) {

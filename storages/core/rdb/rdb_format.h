@@ -138,5 +138,7 @@ enum {
 #define RDB_AUX_FORMS "hamok-forms"
 #define RDB_AUX_EXTRA "hamok-extra"
 #define RDB_AUX_PACKED "hamok-packed"
+#define RDB_AUX_STAMP "hamok-stamp"
+#define RDB_AUX_DB_STAMPS "hamok-db-stamps"
 #define RDB_AUX_DIGEST "hamok-digest"
 #define RDB_OUR_FORMAT "1"

@@ -2,8 +2,8 @@
  *
  * What runs inside of a log entry has to come to the same on every node. So only commands on keys
  * and channels are open to programs, and some small ones that are rewritten here. Of the commands
- * that describe a node, INFO, MEMORY USAGE and OBJECT are open: in the log they return substitutes
- * that are computed from the replicated state. */
+ * that describe a node, INFO, MEMORY USAGE and OBJECT are open: in the log they return only what
+ * follows from the replicated state. */
 #include "src/lua/caller.h"
 
 #include <stdio.h>
@@ -79,8 +79,8 @@ static void run_select(struct caller *caller, const struct bytes *args, uint32_t
 /* Only the log can give each run its own microsecond, so a script that needs one is not tried as a
  * read (command_call.is_trial). */
 static void reply_unique_time(struct caller *caller, struct reply *reply) {
-    caller->may_have_written = true;
-    if (caller->outer->is_trial) {
+    caller->may_have_written |= !caller->outer->is_repeated;
+    if (caller->outer->is_trial && !caller->outer->is_repeated) {
         caller->host.gives_up = caller->outer->has_failed = true;
         return;
     }
@@ -143,10 +143,11 @@ static void run_info(struct caller *caller, const struct bytes *args, uint32_t c
                      struct reply *reply) {
     enum { COST_NODE_INFO = 100 * 1000 };
     struct command_call call = local_call(caller, args, count, reply);
-    if (caller->outer->only_reads && !caller->has_left_log) {
+    if (caller->outer->only_reads && call.session != NULL) {
         work_add(call.storages, COST_NODE_INFO + (uint64_t)count * COST_KEY);
         call.command->run(&call);
     } else {
+        caller->lacked_node |= caller->outer->own_session != NULL;
         script_info_reply(&call);
     }
 }
@@ -683,9 +684,8 @@ static void call_if_allowed(struct caller *caller, const struct command *command
     else
         run_command(caller, &call);
     if (UNLIKELY(caller->outer->has_failed)) return;
-    if (UNLIKELY(command->is_of_node) && !caller->outer->only_reads && reply->errors == 0)
-        caller->lacked_key_usage |= strcmp(command->name, "object|idletime") == 0 ||
-                                    strcmp(command->name, "object|freq") == 0;
+    if (UNLIKELY(command->is_of_node) && reply->errors > 0)
+        caller->lacked_node |= keys_asks_for_usage(command->id);
     caller->errors += reply->errors;
     call.db = caller->db; /* SELECT changes it. */
     tell_witness(caller, &call, reply->errors, false);

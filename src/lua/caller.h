@@ -33,7 +33,7 @@ struct caller {
     struct slot_scope scope;
     struct running_script script; /* runner.c sets what stays the same during the run */
     bool is_killed;
-    bool lacked_key_usage;        /* OBJECT has returned a constant for a value of this node */
+    bool lacked_node;             /* INFO or OBJECT would have returned more outside the log */
     uint64_t first_digest;        /* the rolling digest when the program began */
     uint64_t first_message_bytes; /* outbox.message_bytes then */
     bool exceeds_maxmemory;       /* by so much that it was stopped, without a reply */

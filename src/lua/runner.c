@@ -111,20 +111,6 @@ static void report_if_partial(const struct caller *caller, const struct engine_r
         watch->left_partial(watch->driver, &caller->script, reason);
 }
 
-/* At most once a minute for each kind. */
-static void warn(struct runner *runner, const struct caller *caller, enum runner_warning kind) {
-    enum { QUIET_MS = 60 * 1000 };
-    static const char *const texts[] = {
-        [WARNING_OF_KEY_USAGE] =
-            "has called OBJECT IDLETIME or FREQ while it ran on all nodes, and got the value of a "
-            "new key: load it first and use an _RO command, or send OBJECT from the client",
-    };
-    const struct script_watch *watch = storages_script_watch(caller->outer->storages);
-    if (watch->warn == NULL || caller->outer->present_ms < runner->quiet_until_ms[kind]) return;
-    runner->quiet_until_ms[kind] = caller->outer->present_ms + QUIET_MS;
-    watch->warn(watch->driver, &caller->script, texts[kind]);
-}
-
 static void reply_incomplete(struct reply *reply, size_t before) {
     reply_rewind(reply, before);
     reply_error(reply, "INCOMPLETE the script has run, but its command for all keys reached only "
@@ -147,6 +133,7 @@ static bool is_probe(const struct command_call *call, struct habit habit) {
 struct run_result {
     bool may_have_written;
     bool was_stopped; /* by a client or by its budget */
+    bool lacked_node; /* caller.lacked_node, and it has called no write and no query */
 };
 
 static struct run_result run_program(struct command_call *call,
@@ -232,8 +219,6 @@ static struct run_result run_program(struct command_call *call,
         reply_incomplete(call->reply, reply_before);
     caller_end(&caller, &run);
     if (caller.host.has_changed) report_if_partial(&caller, &run);
-    if (UNLIKELY(caller.lacked_key_usage) && !reply_is_discarded(call->reply))
-        warn(runner, &caller, WARNING_OF_KEY_USAGE);
     /* A read that has met an expired key would run again. */
     if (UNLIKELY(caller.is_killed)) call->deadline_met_ms = 0;
     work->done = began + run.spent; /* which includes the work of its calls */
@@ -243,8 +228,9 @@ static struct run_result run_program(struct command_call *call,
         record_run_until_query(&caller, &run, began);
     else if (!call->only_reads)
         record_run(&caller, &run);
-    return (struct run_result){caller.may_have_written,
-                               caller.is_killed || run.outcome == ENGINE_BUDGET};
+    return (struct run_result){
+        caller.may_have_written, caller.is_killed || run.outcome == ENGINE_BUDGET,
+        caller.lacked_node && !caller.has_called_write && !caller.has_queried};
 }
 
 static struct run_result run_probe(struct command_call *call, const struct engine_program *program,
@@ -261,13 +247,59 @@ static struct run_result run_probe(struct command_call *call, const struct engin
     return result;
 }
 
+/* A run in the log that has written nothing can be repeated as a read, where INFO and OBJECT have
+ * their true values. Appends the reply to `out`, or returns false if that run tries to write. Only
+ * the nodes that need the reply get here, so the counters of the apply must not change. */
+static bool repeat_as_read(struct command_call *call, const struct engine_program *program,
+                           struct bytes function, uint32_t key_count, const struct shebang *shebang,
+                           struct buffer *out) {
+    struct storages *storages = call->storages;
+    struct outbox *outbox = storages_outbox(storages);
+    struct work work = *storages_work(storages);
+    struct gate_progress gate = storages_meter(storages)->gate;
+    uint64_t letters = outbox->count, message_bytes = outbox->message_bytes;
+    struct reply reply = {.out = out,
+                          .protocol = call->reply->protocol,
+                          .limit_bytes = (size_t)storages_settings(storages)->lua_memory};
+    struct command_call read = *call;
+    read.reply = &reply;
+    read.session = call->own_session;
+    read.witness = NULL;
+    read.only_reads = read.is_node_local = read.is_trial = read.is_repeated = true;
+    read.caught = 0;
+    (void)run_program(&read, program, function, key_count, shebang, (struct habit){.reads = 1});
+
+    bool is_answered = !read.has_failed && !reply.overflowed;
+    if (is_answered)
+        call->caught = read.caught;
+    else
+        outbox_take_back(outbox, (uint32_t)(outbox->count - letters));
+    outbox->message_bytes = message_bytes;
+    storages_meter(storages)->gate = gate;
+    *storages_work(storages) = work;
+    return is_answered;
+}
+
 struct habit runner_run(struct command_call *call, const struct engine_program *program,
                         struct bytes function, uint32_t key_count, const struct shebang *shebang,
                         struct habit habit) {
     bool probes = is_probe(call, habit);
+    struct reply *reply = call->reply;
+    size_t reply_before = reply->out == NULL ? 0 : reply->out->size;
+    uint32_t errors_before = reply->errors;
     struct run_result result =
         probes ? run_probe(call, program, function, key_count, shebang)
                : run_program(call, program, function, key_count, shebang, habit);
+    if (UNLIKELY(result.lacked_node) && !result.was_stopped && !call->only_reads &&
+        !reply_is_discarded(reply) && command_has_level(call, LEVEL_OF_TRUE_FIGURES)) {
+        struct buffer out = {0};
+        if (repeat_as_read(call, program, function, key_count, shebang, &out)) {
+            reply_rewind(reply, reply_before);
+            reply->errors = errors_before;
+            reply_encoded(reply, buffer_bytes(&out));
+        }
+        buffer_clear(&out);
+    }
     /* Caching its text would run it again, on every node. */
     if (result.was_stopped) call->to_be_logged = false;
     if (!probes && (!result.was_stopped || result.may_have_written))

@@ -6,13 +6,10 @@
 #include "src/lua/functions.h"
 #include "src/lua/vm/shebang.h"
 
-enum runner_warning { WARNING_OF_KEY_USAGE, RUNNER_WARNINGS };
-
 struct runner {
     struct engine *engine;
     struct functions functions;
     bool is_running; /* a program occupies the engine, so no library can be loaded */
-    int64_t quiet_until_ms[RUNNER_WARNINGS]; /* log time */
 };
 
 struct runner *runner_of(struct storages *storages);

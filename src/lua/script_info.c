@@ -12,6 +12,11 @@ enum {
     EMPTY_SERVER_BYTES = 1 << 20, /* used_memory without keys: scripts divide by it */
 };
 
+/* Below this level, INFO had constants and estimates for the figures of a node. */
+static bool has_substitutes(const struct command_call *call) {
+    return !command_has_level(call, LEVEL_OF_TRUE_FIGURES);
+}
+
 static void print_size(struct buffer *out, const char *name, uint64_t bytes) {
     static const char units[] = "MGT";
     uint64_t unit_bytes = 1 << 20;
@@ -26,7 +31,7 @@ static void print_size(struct buffer *out, const char *name, uint64_t bytes) {
 static void print_server(struct command_call *call, struct buffer *out) {
     buffer_append_format(out,
                          "redis_version:%s\r\nserver_name:hamok\r\nredis_mode:%s\r\n"
-                         "arch_bits:64\r\nuptime_in_seconds:0\r\nuptime_in_days:0\r\n",
+                         "arch_bits:64\r\n",
                          compatibility_version_text(storages_settings(call->storages)),
                          storages_settings(call->storages)->cluster_enabled ? "cluster"
                                                                             : "standalone");
@@ -50,15 +55,17 @@ static void print_memory(struct command_call *call, struct buffer *out) {
         [EVICT_VOLATILE_LRM] = "volatile-lrm",
         [EVICT_ALL_LRM] = "allkeys-lrm",
     };
-    uint64_t used = EMPTY_SERVER_BYTES + size_estimate_of_keys(call->storages);
-    print_size(out, "used_memory", used);
-    print_size(out, "used_memory_rss", used);
-    print_size(out, "used_memory_peak", used);
-    /* Each node has its own maxmemory. */
-    buffer_append_format(out,
-                         "maxmemory:0\r\nmaxmemory_human:0B\r\nmaxmemory_policy:%s\r\n"
-                         "mem_fragmentation_ratio:1.00\r\n",
-                         policies[storages_settings(call->storages)->maxmemory_policy]);
+    const struct storages_settings *settings = storages_settings(call->storages);
+    if (has_substitutes(call)) {
+        uint64_t used = EMPTY_SERVER_BYTES + size_estimate_of_keys(call->storages);
+        print_size(out, "used_memory", used);
+        print_size(out, "used_memory_rss", used);
+        print_size(out, "used_memory_peak", used);
+        buffer_append_format(out, "maxmemory:0\r\nmaxmemory_human:0B\r\n");
+    } else if (settings->maxmemory >= 0) { /* Otherwise it depends on the node. */
+        buffer_append_format(out, "maxmemory:%lld\r\n", (long long)settings->maxmemory);
+    }
+    buffer_append_format(out, "maxmemory_policy:%s\r\n", policies[settings->maxmemory_policy]);
     work_add(call->storages, 10 * COST_LINE);
 }
 
@@ -78,14 +85,15 @@ static const struct section {
     const char *name;
     const char *constants;
     void (*print)(struct command_call *call, struct buffer *out); /* or NULL */
+    const char *substitutes;
 } sections[] = {
-    {"Server", "", print_server},
-    {"Clients", "connected_clients:1\r\nblocked_clients:0\r\n", NULL},
-    {"Memory", "", print_memory},
-    {"Persistence", "loading:0\r\n", NULL},
-    {"Replication", "role:master\r\nconnected_slaves:0\r\n", NULL},
-    {"Cluster", "", print_cluster},
-    {"Keyspace", "", print_keyspace},
+    {"Server", "", print_server, "uptime_in_seconds:0\r\nuptime_in_days:0\r\n"},
+    {"Clients", "", NULL, "connected_clients:1\r\nblocked_clients:0\r\n"},
+    {"Memory", "", print_memory, "mem_fragmentation_ratio:1.00\r\n"},
+    {"Persistence", "loading:0\r\n", NULL, ""},
+    {"Replication", "role:master\r\n", NULL, "connected_slaves:0\r\n"},
+    {"Cluster", "", print_cluster, ""},
+    {"Keyspace", "", print_keyspace, ""},
 };
 
 static bool is_wanted(const struct command_call *call, const struct section *section) {
@@ -106,6 +114,7 @@ void script_info_reply(struct command_call *call) {
                              section->constants);
         work_add(call->storages, COST_LINE);
         if (section->print != NULL) section->print(call, &text);
+        if (has_substitutes(call)) buffer_append_bytes(&text, bytes_of_text(section->substitutes));
     }
     reply_verbatim(call->reply, "txt", buffer_bytes(&text));
     buffer_clear(&text);

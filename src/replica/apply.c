@@ -12,6 +12,7 @@
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/memory_admission.h"
 #include "src/replica/session/tracking.h"
+#include "src/replica/session/usage_polls.h"
 #include "src/replica/shards/relay.h"
 #include "src/replica/source/source_apply.h"
 #include "src/replica/state/request_record.h"
@@ -373,6 +374,7 @@ static bool run_command(struct apply *apply, const struct command_record *record
     if (UNLIKELY((command->flags & COMMAND_SCRIPTED) != 0)) {
         replica_observe_script(replica, session, &call, request.name_case, apply->began_ns,
                                &observer);
+        call.own_session = session;
         call.owes_reply = in_transaction && transaction_owes_reply(&apply->transaction);
         reply->is_read = true; /* The reply of one that writes is a delivery. */
     }
@@ -390,6 +392,8 @@ static bool run_command(struct apply *apply, const struct command_record *record
     } else {
         storages_run(&call);
     }
+    if (script_asked_for_usage(replica))
+        apply_review_script(apply, session, &request, reply, before.bytes);
     if (UNLIKELY(call.unblocks != UNBLOCK_NOT))
         reply_integer(reply, apply->remote == NULL &&
                                  replica_unblock(replica, call.unblocked_client, call.unblocks));

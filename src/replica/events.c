@@ -2,6 +2,7 @@
 #include "src/replica/consensus/fullest_member.h"
 #include "src/replica/consensus/smallest_member.h"
 #include "src/replica/node_internal.h"
+#include "src/replica/session/usage_polls.h"
 #include "src/replica/shards/relay.h"
 
 /* Committed entries can arrive faster than this node stores or applies them: from a source, while
@@ -107,6 +108,10 @@ static enum error receive_packet(struct replica *replica, uint32_t from, struct 
         return replica_send_key_usage(replica, from, body);
     case PACKET_USES:
         return replica_receive_key_usage(replica, from, body);
+    case PACKET_USAGE_POLL:
+        return usage_polls_answer(replica, from, body);
+    case PACKET_USAGE_ANSWER:
+        return usage_polls_receive(replica, from, body);
     case PACKET_HALT:
         return replica_receive_halt(replica, from, body);
     case PACKET_SETTLED:

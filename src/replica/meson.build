@@ -124,6 +124,7 @@ replica_sources = files(
   'session/substitute.c',
   'session/tracking.c',
   'session/trials.c',
+  'session/usage_polls.c',
   'session/wakeups.c',
   'session/watching.c',
   'session/witness_checks.c',

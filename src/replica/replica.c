@@ -6,6 +6,7 @@
 #include "src/replica/node_internal.h"
 #include "src/replica/search/search_internal.h"
 #include "src/replica/session/rights.h"
+#include "src/replica/session/usage_polls.h"
 #include "src/replica/shards/relay.h"
 #include "src/replica/state/task.h"
 #include "storages/core/scripts/scripts.h"
@@ -99,6 +100,8 @@ static const struct replica_callbacks callbacks = {
     .receives_snapshot = receives_snapshot,
     .elected = on_elected,
     .members_changed = replica_note_members,
+    .combine_usage = usage_polls_combine,
+    .is_replaying = usage_polls_is_replaying,
     .published = relay_published,
     .begin_answer = begin_answer,
     .admit_query = search_admit,
@@ -126,6 +129,7 @@ static struct replica *allocate(void) {
         struct admin_requests admin;
         struct pre_votes pre_votes;
         struct scan_memory scans;
+        struct usage_polls usage_polls;
     } *all = memory_allocate_zeroed(sizeof(*all));
     all->replica.reports = &all->reports;
     all->replica.disk_full = &all->disk_full;
@@ -143,6 +147,7 @@ static struct replica *allocate(void) {
     all->replica.admin = &all->admin;
     all->replica.pre_votes = &all->pre_votes;
     all->replica.scans = &all->scans;
+    all->replica.usage_polls = &all->usage_polls;
     return &all->replica;
 }
 
@@ -203,6 +208,7 @@ void replica_destroy(struct replica *replica) {
     if (replica == NULL) return;
     proposer_clear(&replica->proposer, session_let_go);
     scan_memory_clear(replica->scans);
+    usage_polls_clear(replica->usage_polls);
     while (replica_next_dirty(replica) != NULL) {
     }
     session_list_clear(&replica->readers);

@@ -509,6 +509,23 @@ static bool needs_equal_reply(const struct command_call *call) {
     return call->in_script && !call->only_reads;
 }
 
+/* `own` is this node's figure, and `constant` is what older feature levels gave to a script. */
+static void reply_usage(struct command_call *call, uint32_t own, uint32_t constant) {
+    const struct usage_peers *peers = &call->storages->access.peers;
+    bool is_true = command_has_level(call, LEVEL_OF_TRUE_FIGURES);
+    if (needs_equal_reply(call) && is_true)
+        reply_error(call->reply, "ERR OBJECT IDLETIME and OBJECT FREQ are not allowed in a script "
+                                 "that writes: send them from the client, or from a script that "
+                                 "only reads");
+    else if (needs_equal_reply(call))
+        reply_integer(call->reply, constant);
+    else if (!is_true || peers->replica == NULL || reply_is_discarded(call->reply) ||
+             peers->combine(peers->replica, call, &own))
+        reply_integer(call->reply, own);
+    else
+        reply_error(call->reply, REPLY_USAGE_UNKNOWN);
+}
+
 static void run_object_idletime(struct command_call *call) {
     const struct key_usage *access = &call->storages->access;
     const struct item *item = find_object(call);
@@ -518,7 +535,7 @@ static void run_object_idletime(struct command_call *call) {
             call->reply,
             "ERR An LFU maxmemory policy is selected, idle time not tracked." WHEN_SWITCHING);
     else
-        reply_integer(call->reply, needs_equal_reply(call) ? 0 : key_usage_idle_s(access, item));
+        reply_usage(call, key_usage_known_idle_s(access, call->db, item), 0);
 }
 
 static void run_object_freq(struct command_call *call) {
@@ -527,8 +544,7 @@ static void run_object_freq(struct command_call *call) {
     const struct item *item = find_object(call);
     if (item == NULL) return;
     if (access->by_frequency)
-        reply_integer(call->reply, needs_equal_reply(call) ? FREQUENCY_IN_LOG
-                                                           : key_usage_frequency(access, item));
+        reply_usage(call, key_usage_frequency(access, item), FREQUENCY_IN_LOG);
     else
         reply_error(call->reply,
                     "ERR An LFU maxmemory policy is not selected, access frequency not "
@@ -537,13 +553,19 @@ static void run_object_freq(struct command_call *call) {
 
 /* Scripts can store this reply, so a change of its text needs a feature level. */
 static void run_object_help(struct command_call *call) {
-    static const char *const lines[] = {
+    bool is_true = command_has_level(call, LEVEL_OF_TRUE_FIGURES);
+    const char *const lines[] = {
         "ENCODING <key>",
         "    Name the encoding that Redis would report for the key.",
         "FREQ <key>",
-        "    Show this node's logarithmic counter of the key's uses. Needs an LFU policy.",
+        is_true
+            ? "    Show the logarithmic counter of the key's uses. Needs an LFU policy."
+            : "    Show this node's logarithmic counter of the key's uses. Needs an LFU policy.",
         "IDLETIME <key>",
-        "    Show for how many seconds this node has seen no use of the key. Fails under an LFU",
+        is_true
+            ? "    Show for how many seconds no node has seen a use of the key. Fails under an LFU"
+            : "    Show for how many seconds this node has seen no use of the key. Fails under an "
+              "LFU",
         "    policy.",
         "REFCOUNT <key>",
         "    Reply with the number that Redis would report. No value is shared here.",
@@ -981,7 +1003,7 @@ static const struct command commands[] = {
      .complexity = "O(1)",
      .summary = "Return the reference count that Redis would report; no value is shared",
      .arguments = "k:key#0"},
-    {.id = 125,
+    {.id = COMMAND_ID_OBJECT_IDLETIME,
      .name = "object|idletime",
      .run = run_object_idletime,
      .arity = 3,
@@ -996,9 +1018,9 @@ static const struct command commands[] = {
      .group = "generic",
      .since = "2.2.3",
      .complexity = "O(1)",
-     .summary = "Show for how many seconds this node has seen no use of a key",
+     .summary = "Show for how many seconds no node has seen a use of a key",
      .arguments = "k:key#0"},
-    {.id = 126,
+    {.id = COMMAND_ID_OBJECT_FREQ,
      .name = "object|freq",
      .run = run_object_freq,
      .arity = 3,

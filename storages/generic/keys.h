@@ -10,7 +10,17 @@ enum {
     COMMAND_ID_SCAN = 105,
     COMMAND_ID_RANDOMKEY = 108,
     COMMAND_ID_DBSIZE = 110,
+    COMMAND_ID_OBJECT_IDLETIME = 125,
+    COMMAND_ID_OBJECT_FREQ = 126,
 };
+
+static inline bool keys_asks_for_usage(uint16_t command_id) {
+    return command_id == COMMAND_ID_OBJECT_IDLETIME || command_id == COMMAND_ID_OBJECT_FREQ;
+}
+
+#define REPLY_USAGE_UNKNOWN                                                                        \
+    "ERR the other nodes could not be asked for their use of these keys: run a script that calls " \
+    "OBJECT outside MULTI and pipelines, or ask for fewer keys"
 
 extern const struct command_family key_family;
 

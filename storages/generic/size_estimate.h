@@ -1,7 +1,7 @@
 /* size_estimate.h: the memory of all keys, estimated equally on every node.
  *
- * No total is kept, because every write would pay for it. Scripts see the estimate, so changing it
- * needs a new feature level. */
+ * No total is kept, because every write would pay for it. Scripts in logs below
+ * LEVEL_OF_TRUE_FIGURES have seen the estimate, so it must not change. */
 #pragma once
 
 #include <stdint.h>

@@ -45,7 +45,8 @@ static uint32_t usage_of(const struct key_usage *usage, const struct item *item)
     return usage->by_frequency ? key_usage_frequency(usage, item) : key_usage_idle_s(usage, item);
 }
 
-static void put_head(const struct slot_writer *writer, const struct item *item, struct buffer *out) {
+static void put_head(const struct slot_writer *writer, const struct item *item,
+                     struct buffer *out) {
     const struct storages *storages = writer->storages;
     uint32_t usage = usage_of(&storages->access, item);
     bool has_stamp = writer->has_stamps && stamps_apply_to(storages, item);

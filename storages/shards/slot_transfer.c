@@ -440,6 +440,7 @@ struct slot_portion slot_transfer_insert(struct storages *storages, struct slot_
     struct slot_clocks clocks = clocks_of(storages, given);
     struct slot_reader reader;
     bool has_more = true;
+    key_usage_note_arrival(&storages->access, range);
     slot_reader_begin(&reader, storages, keys, *offset);
     for (struct slot_key key; load.bytes + dropped.bytes < portion_bytes &&
                               (has_more = slot_reader_next(&reader, &key));) {

@@ -162,7 +162,8 @@ static void scan(struct part *part) {
         begin_reply(part, encode_cursor(cursor), (uint64_t)part->request.count);
         return;
     }
-    uint32_t epoch = low_bits(storages->shards->epochs[cursor.slot] + storages->stamps.databases[0], EPOCH_BITS);
+    uint32_t epoch =
+        low_bits(storages->shards->epochs[cursor.slot] + storages->stamps.databases[0], EPOCH_BITS);
     if (cursor.position != 0 && cursor.epoch != epoch &&
         !INJECTED(storages->planted_shards, SHARD_PLANTED_SCAN_IGNORES_EPOCHS)) {
         cursor.position = 0;

@@ -74,7 +74,7 @@ struct rdb_reader {
     bool has_deadline, is_date;
     uint32_t use_opcode; /* of the next key: RDB_IDLE, RDB_FREQUENCY or 0 */
     uint64_t use;
-    uint64_t stamp; /* of the next key */
+    uint64_t stamp;                      /* of the next key */
     int64_t deadline_ms;                 /* as it stands in the file: wall time */
     struct waiting waiting[WAITING_MAX]; /* a ring, the oldest at waiting_first */
     unsigned waiting_first, waiting_count;

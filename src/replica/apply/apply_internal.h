@@ -108,6 +108,10 @@ struct reply apply_remote_reply(const struct apply *apply, uint8_t protocol);
 /* Replaces the reply of a read, which began at `mark`, with an error if it is too large. The other
  * replies may hold removed data. */
 void apply_remote_end_read(struct apply *apply, struct reply *reply, size_t mark);
+/* For apply_review_script(). Only the leader returns the current unit, because it sends the
+ * results, and only if it is its client's last one in the batch. */
+bool apply_remote_may_repeat(const struct apply *apply);
+void apply_remote_repeat_unit(struct apply *apply);
 /* The gateway adds the reply of a node-local command at this point. */
 void apply_remote_cut_reply(struct apply *apply);
 /* The pop whose reply is next has made a loan with this note. */
@@ -119,6 +123,10 @@ void apply_remote_keep_undo(struct apply *apply, uint8_t db, struct buffer *undo
 /* Takes the session that waits for the current record, or returns NULL, and begins its reply. */
 struct session *apply_begin_reply(struct apply *apply, const struct command_record *record,
                                   struct reply *reply);
+/* usage_polls_review_script() for a script in the log. It has written nothing, so it is proposed
+ * again, unless a later command of its client would then overtake it. */
+void apply_review_script(struct apply *apply, struct session *session,
+                         const struct request *request, struct reply *reply, size_t mark);
 /* Ends the reply, runs the commands that waited behind it, and releases the session. */
 void apply_end_reply(struct apply *apply, struct session *session, struct reply *reply);
 

@@ -23,6 +23,8 @@ struct apply_remote {
     uint64_t room, charged_bytes;
     bool has_returned;
     uint64_t returned_client;
+    struct bytes later; /* the records after the current unit */
+    bool repeats_unit;  /* it had no effect, and only this node returns it */
 };
 
 /* --- for the features of the apply ------------------------------------------------------------ */
@@ -90,6 +92,18 @@ static void add_reply(const struct apply *apply, enum result_kind kind) {
         buffer_bytes(reply));
     reply->size = 0;
     if (reply->capacity > KEPT_BYTES) buffer_clear(reply);
+}
+
+bool apply_remote_may_repeat(const struct apply *apply) {
+    if (apply->remote == NULL || !apply->replica->leading) return false;
+    struct bytes rest = apply->remote->later;
+    for (struct command_record record; command_record_take(&rest, &record);)
+        if (record.client == apply->remote->client) return false;
+    return true;
+}
+
+void apply_remote_repeat_unit(struct apply *apply) {
+    apply->remote->repeats_unit = true;
 }
 
 void apply_remote_cut_reply(struct apply *apply) {
@@ -183,9 +197,11 @@ static enum return_reason run_unit(struct apply *apply, struct ahead *ahead,
     return RETURN_NO_ROOM;
 }
 
-static void apply_unit_of(struct apply *apply, struct ahead *ahead,
-                          const struct remote_unit *unit) {
+static void apply_unit_of(struct apply *apply, struct ahead *ahead, const struct remote_unit *unit,
+                          struct bytes later) {
     struct apply_remote *remote = apply->remote;
+    remote->later = later;
+    remote->repeats_unit = false;
     uint32_t end = apply->ordinal + unit->count;
     struct unit_return returned = check_unit(apply, unit);
     if (unit->first.client != remote->client || remote->client == 0) {
@@ -210,6 +226,9 @@ static void apply_unit_of(struct apply *apply, struct ahead *ahead,
         remote->returned_client = unit->first.client;
         storages_mix_digest(apply->replica->storages, apply->ordinal);
         add_returned(apply, RESULT_RETURNED, returned);
+    } else if (UNLIKELY(remote->repeats_unit)) {
+        buffer_clear(&apply->replica->remote->reply);
+        add_returned(apply, RESULT_RETURNED, (struct unit_return){.reason = RETURN_PAUSED});
     } else if (apply->blocked_client != 0) {
         apply->blocked_client = 0;
         add_reply(apply, RESULT_BLOCKED);
@@ -236,7 +255,7 @@ void apply_remote_batch(struct apply *apply, struct ahead *ahead, struct bytes b
         else if (unit.first.id == RECORD_ALLOWANCE || unit.first.id == RECORD_CANCELLED)
             apply->apply_records(apply, ahead, unit.records);
         else
-            apply_unit_of(apply, ahead, &unit);
+            apply_unit_of(apply, ahead, &unit, body);
     }
     apply->remote = NULL;
 }

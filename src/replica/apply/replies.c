@@ -3,6 +3,7 @@
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/tracking.h"
+#include "src/replica/session/usage_polls.h"
 
 /* Also answers the commands that are before this write in the session's reply queue. */
 static struct session *take_session(struct apply *apply) {
@@ -36,6 +37,21 @@ struct session *apply_begin_reply(struct apply *apply, const struct command_reco
     else
         *reply = (struct reply){.protocol = protocol};
     return session;
+}
+
+void apply_review_script(struct apply *apply, struct session *session,
+                         const struct request *request, struct reply *reply, size_t mark) {
+    bool is_last = session != NULL ? session->queue.count == 0 : apply_remote_may_repeat(apply);
+    if (!usage_polls_review_script(apply->replica, reply, mark, is_last && !request->in_group))
+        return;
+    if (session == NULL) {
+        apply_remote_repeat_unit(apply);
+        return;
+    }
+    struct request again = *request;
+    again.is_substitute = true; /* Its arguments are not in the query buffer. */
+    session_write(apply->replica, session, &again);
+    if (apply->is_tracked) reply_queue_track_last(&session->queue);
 }
 
 void apply_end_reply(struct apply *apply, struct session *session, struct reply *reply) {

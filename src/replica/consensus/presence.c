@@ -74,6 +74,9 @@ uint32_t replica_packet_protocol(const struct replica_packet *packet) {
     case PACKET_USES_ASK:
     case PACKET_USES:
         return PROTOCOL_OF_USES;
+    case PACKET_USAGE_POLL:
+    case PACKET_USAGE_ANSWER:
+        return LEVEL_OF_TRUE_FIGURES;
     case PACKET_HALT:
     case PACKET_SKIPS:
         return LEVEL_OF_SKIPS;

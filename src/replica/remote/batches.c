@@ -5,6 +5,7 @@
  * the units that cannot run, which keeps their retries small. */
 #include "src/replica/remote/remote_internal.h"
 #include "src/replica/session/driver_checks.h"
+#include "src/replica/session/usage_polls.h"
 #include "src/replica/state/request_record.h"
 #include "storages/core/delivery/delivery.h"
 
@@ -70,6 +71,9 @@ static bool append_units(struct replica *replica, const struct remote_origin *or
             returned.reason = RETURN_BEHIND;
         if (returned.reason == RETURN_NONE && !fits)
             returned.reason = (uint8_t)check_memory(replica, request, batch, &unit);
+        if (returned.reason == RETURN_NONE &&
+            !usage_polls_admit_remote(replica, unit.records, reader.rest, true))
+            returned.reason = RETURN_PAUSED;
         if (returned.reason == RETURN_NONE) {
             append_unit(batch, &unit, reader.user);
             continue;

@@ -96,7 +96,7 @@ enum return_reason {
     RETURN_BEHIND, /* an earlier unit of its client was returned, or the results are large enough */
     RETURN_NOT_OWNED,
     RETURN_FROZEN,
-    RETURN_PAUSED,
+    RETURN_PAUSED,    /* by CLIENT PAUSE, or until other nodes have answered (usage_polls.h) */
     RETURN_NO_MEMORY, /* until eviction has made room */
     RETURN_NO_DISK,
     RETURN_OTHER_CATALOG, /* one of the two shards lags */

@@ -5,6 +5,7 @@
 #include "src/replica/remote/remote_internal.h"
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/run.h"
+#include "src/replica/session/usage_polls.h"
 #include "src/replica/state/request_record.h"
 
 /* The reads that follow so many bytes of results are returned. A full node has a lower limit. */
@@ -138,11 +139,16 @@ static enum return_reason answer(struct reading *reading, const struct remote_un
                           .protocol = request.protocol,
                           .limit_bytes = out->size + within_gateway(reading, UNMEASURED_BYTES),
                           .guard = &reading->guard};
+    replica->usage_polls->runs_remote_read = true;
     bool is_answered =
         only_reads(replica, &request) && run(reading, unit, &request, has_valid_slots, &reply);
+    replica->usage_polls->runs_remote_read = false;
+    bool waits = script_asked_for_usage(replica) &&
+                 usage_polls_review_script(replica, &reply, reading->reply_start, true);
     request_args_clear(&args);
     result_end(out, mark);
-    if (!is_answered || reply.overflowed) out->size = before;
+    if (waits || !is_answered || reply.overflowed) out->size = before;
+    if (waits) return RETURN_PAUSED;
     if (!is_answered) return RETURN_NEEDS_LOG;
     if (LIKELY(!reply.overflowed)) return RETURN_NONE;
     buffer_trim(out);
@@ -155,6 +161,9 @@ static void take_unit(struct reading *reading, const struct remote_unit *unit) {
     bool has_valid_slots = false;
     struct unit_return returned =
         unit_reader_check(reading->replica, &reading->reader, unit, &has_valid_slots);
+    if (returned.reason == RETURN_NONE &&
+        !usage_polls_admit_remote(reading->replica, unit->records, reading->reader.rest, false))
+        returned.reason = RETURN_PAUSED;
     if (returned.reason == RETURN_NONE)
         returned.reason = (uint8_t)answer(reading, unit, has_valid_slots);
     reading->is_watch_hit = false;

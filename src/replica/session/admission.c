@@ -13,6 +13,7 @@
 #include "src/replica/session/provisional_login.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/slot_checks.h"
+#include "src/replica/session/usage_polls.h"
 #include "src/replica/state/request_record.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/command/exec_condition.h"
@@ -114,6 +115,7 @@ struct verdict session_admit(struct replica *replica, struct session *session,
     if (passes(verdict)) verdict = check_multi_logins(replica, session, request);
     if (passes(verdict)) verdict = check_write_order(replica, session, request);
     if (passes(verdict)) verdict = check_timing(replica, session, request);
+    if (passes(verdict)) verdict = check_key_usage(replica, session, request);
     if (passes(verdict) || verdict.kind == VERDICT_WAIT || command->module == 0) return verdict;
     return prefer_unknown_command(replica, session, command, verdict);
 }

@@ -328,6 +328,8 @@ struct replica_callbacks {
     bool (*receives_snapshot)(const struct replica *replica);
     void (*elected)(struct replica *replica);
     void (*members_changed)(struct replica *replica);
+    bool (*combine_usage)(void *replica, const struct command_call *call, uint32_t *figure);
+    bool (*is_replaying)(const void *replica);
     void (*published)(void *replica, struct bytes channel, struct bytes text);
     struct waiter_answer (*begin_answer)(void *replica, const struct waiter_client *client);
     struct verdict (*admit_query)(struct replica *replica, struct session *session,
@@ -353,6 +355,7 @@ struct replica {
     struct random random;
     struct table *sessions; /* by id */
     struct scan_memory *scans;
+    struct usage_polls *usage_polls;
 
     /* Written by: replica.c, consensus/consensus_internal.h, cluster/changes.c,
      * snapshot/snapshots.c */
@@ -614,6 +617,8 @@ enum packet_kind {
     PACKET_CLOCK = 30,     /* log time (0: it knows none), wall time: the sender's */
     PACKET_USES_ASK = 40,  /* how are these keys used on your node? (eviction_poll.c) */
     PACKET_USES,           /* like this */
+    PACKET_USAGE_POLL,     /* the same question for OBJECT, by the keys' names (usage_polls.c) */
+    PACKET_USAGE_ANSWER,
     PACKET_HALT = 50, /* how far the sender has applied, and where it is halted (halt_decision.c) */
     PACKET_SKIPS,     /* committed decisions about entries that follow (skips.h) */
     PACKET_THROTTLE = 60,  /* the write rate that the sender's disk can take (disk_space.c) */

@@ -7,6 +7,7 @@
 #include "storages/core/acl/users.h"
 #include "storages/core/cluster/shard_planted.h"
 #include "storages/core/keyspace/allowance.h"
+#include "storages/core/keyspace/key_usage.h"
 #include "storages/core/scripts/scripts.h"
 #include "storages/search/index/indexes.h"
 
@@ -161,6 +162,8 @@ void replica_set_storages(struct replica *replica, struct storages *storages) {
                               .driver = replica->config.driver};
     storages_lend_region(storages, replica->config.script_region);
     *storages_script_watch(storages) = replica->config.script_watch;
+    storages_key_usage(storages)->peers = (struct usage_peers){
+        replica->callbacks->combine_usage, replica->callbacks->is_replaying, replica};
     indexes_set_host(storages, replica->search.host);
     storages_plant_shard_bugs(storages, planted_in_storages(&replica->config.shards));
     emitter_lend_origins(storages_emitter(storages),

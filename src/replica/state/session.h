@@ -203,7 +203,8 @@ struct session {
     struct wait wait;                         /* of its next command */
     uint64_t freshness_barrier, freshness_us; /* session/reads.c; barrier 0: it has needed none */
     uint64_t freshness_bytes;                 /* input_bytes when that barrier began */
-    uint32_t subscriptions; /* planned when parsed: decide RESP2's subscribed context */
+    bool awaits_usage_script; /* usage_polls.h: nothing is admitted until it is answered */
+    uint32_t subscriptions;   /* planned when parsed: decide RESP2's subscribed context */
     bool subscribed_ever;
     struct table *topics_planned[TOPIC_KINDS];   /* see subscriptions above; NULL: none */
     const struct shard_member *parked_successor; /* its blocked command gets MOVED there; or NULL */

@@ -21,6 +21,7 @@ enum verdict_reason {
     REASON_READ_INDEX,        /* it will probably be answered as a read (trials.c) */
     REASON_EARLIER_WRITES,    /* its message must not overtake them (write_order.c) */
     REASON_CONTENTION,        /* other nodes' clients go first with this WATCH (contention.h) */
+    REASON_KEY_USAGE,         /* other nodes are asked for their use of its keys (usage_polls.h) */
     REASON_NOT_ALLOWED,       /* wrong arguments, or not allowed on this connection */
     REASON_PERMISSION,        /* ACL */
     REASON_NO_LOGIN,          /* the client has not authenticated */

@@ -189,6 +189,10 @@ struct command_call {
     bool is_out_of_memory;
     uint8_t restrictions; /* of COMMAND_SCRIPTED: those of its client's node (restrictions.h) */
     struct command_witness *witness; /* of COMMAND_SCRIPTED; or NULL */
+    /* Of COMMAND_SCRIPTED in the log: its client's session, if that is on this node. Only the run
+     * that repeats it as a read may use it (src/lua/runner.c), and that run has `is_repeated`. */
+    void *own_session;
+    bool is_repeated;
     uint32_t caught; /* out, of COMMAND_SCRIPTED: errors of what it called that its reply lacks */
     bool only_ran;   /* out, of COMMAND_SCRIPTED: nothing has changed by it */
     bool in_group;   /* part of a MULTI group: storages_unit_end() ends the atomic unit */

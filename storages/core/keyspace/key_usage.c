@@ -1,6 +1,8 @@
 /* key_usage.c: see key_usage.h. */
 #include "storages/core/keyspace/key_usage.h"
 
+#include "base/memory.h"
+
 enum {
     COUNTER_FIRST = 5, /* of a new key: it is not the first to go */
     COUNTER_MAX = 255,
@@ -44,7 +46,26 @@ uint32_t key_usage_idle_s(const struct key_usage *usage, const struct item *item
     return (usage->clock_s - item_access(item)) & KEY_USAGE_MASK;
 }
 
+void key_usage_note_arrival(struct key_usage *usage, struct slot_range range) {
+    if (usage->arrivals_s == NULL) {
+        usage->arrivals_s = memory_allocate(SLOT_COUNT * sizeof(*usage->arrivals_s));
+        for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+            usage->arrivals_s[slot] = usage->clock_s - KEY_USAGE_MASK;
+    }
+    for (uint32_t slot = range.first; slot <= range.last; slot++)
+        usage->arrivals_s[slot] = usage->clock_s;
+}
+
+uint32_t key_usage_known_idle_s(const struct key_usage *usage, uint8_t db,
+                                const struct item *item) {
+    uint32_t idle_s = key_usage_idle_s(usage, item);
+    if (usage->arrivals_s == NULL || db != 0) return idle_s;
+    uint32_t here_s = usage->clock_s - usage->arrivals_s[key_slot(item_key_span(item))];
+    return here_s < idle_s ? here_s : idle_s;
+}
+
 void key_usage_set_idle(const struct key_usage *usage, struct item *item, int64_t idle_s) {
+    if (usage->peers.replica != NULL && usage->peers.is_replaying(usage->peers.replica)) return;
     uint32_t idle = idle_s > KEY_USAGE_MASK ? KEY_USAGE_MASK : (uint32_t)idle_s;
     if (!usage->by_frequency) item_set_access(item, (usage->clock_s - idle) & KEY_USAGE_MASK);
 }

@@ -114,6 +114,10 @@ void storages_follow_settings(struct storages *storages) {
     access->decay_minutes = settings->lfu_decay_time;
 }
 
+struct key_usage *storages_key_usage(struct storages *storages) {
+    return &storages->access;
+}
+
 void storages_set_access_clock(struct storages *storages, uint32_t clock_s) {
     /* Ages that a file told count from there on, whatever the driver's clock shows. */
     struct key_usage *access = &storages->access;
@@ -152,6 +156,7 @@ void storages_destroy(struct storages *storages) {
     if (storages == NULL) return;
     storages_drop_source_reader(storages);
     storages_discard_indexes(storages);
+    memory_release(storages->access.arrivals_s);
     ring_leave(&storages->busy_graphs); /* Its values may be another state's garbage. */
     ring_leave(&storages->large_graphs);
     if (storages->view != NULL) storages->view_hooks->lose(storages->view);

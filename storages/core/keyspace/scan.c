@@ -90,9 +90,9 @@ static uint64_t upper_bits_of(uint16_t stamp, uint32_t restarts) {
 static uint32_t take_upper_bits(struct scan_request *request, const struct bytes *key) {
     const struct command_call *call = request->call;
     const struct storages *storages = call->storages;
-    uint16_t stamp =
-        key == NULL ? storages->stamps.databases[call->db]
-                    : stamps_of_key(storages, call->db, keyspace_physical(storages, call->db, *key));
+    uint16_t stamp = key == NULL ? storages->stamps.databases[call->db]
+                                 : stamps_of_key(storages, call->db,
+                                                 keyspace_physical(storages, call->db, *key));
     uint64_t cursor = request->cursor;
     uint32_t restarts = cursor >> RESTARTS_SHIFT & SCAN_RESTARTS_MAX;
     request->cursor &= (UINT64_C(1) << RESTARTS_SHIFT) - 1;

@@ -46,7 +46,8 @@ struct scan_range {
 struct scan_range scan_range(struct scan_request *request, const struct bytes *key, uint32_t span);
 
 /* The size of a page, for a table of `size` elements whose scan has begun again so many times. It
- * grows with each restart, and after SCAN_RESTARTS_MAX it is the whole table, so every scan ends. */
+ * grows with each restart, and after SCAN_RESTARTS_MAX it is the whole table, so every scan ends.
+ */
 enum { SCAN_RESTARTS_MAX = 3 };
 uint64_t scan_page_size(const struct scan_request *request, uint32_t restarts, uint32_t size);
 

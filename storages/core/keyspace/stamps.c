@@ -1,8 +1,8 @@
 /* stamps.c: see stamps.h. */
 #include "storages/core/keyspace/stamps.h"
 
-#include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 
 static bool are_on(const struct storages *storages) {
     return storages->level >= LEVEL_OF_TABLE_STAMPS;

@@ -23,6 +23,7 @@ void storages_raise_level(struct storages *storages, uint32_t level);
 /* CLIENT PAUSE. */
 const struct pause *storages_pause(const struct storages *storages);
 
+struct key_usage *storages_key_usage(struct storages *storages);
 /* The clock by which the use of keys is noted (key_usage.h), in seconds: each node's own. */
 void storages_set_access_clock(struct storages *storages, uint32_t clock_s);
 

@@ -26,7 +26,5 @@ struct script_watch {
     bool (*interrupt)(void *driver, struct running_script *script);
     /* A logged script was cut short after it had changed data. `reason` is a few words. */
     void (*left_partial)(void *driver, const struct running_script *script, const char *reason);
-    /* A script has relied on something that only Redis does. `text` continues after its name. */
-    void (*warn)(void *driver, const struct running_script *script, const char *text);
     void *driver;
 };

@@ -17,6 +17,19 @@ static void clear_table(struct table *table) {
     table_destroy(table);
 }
 
+static bool has_word(struct bytes text, const char *word) {
+    return text.size > 0 && memmem(text.data, text.size, word, strlen(word)) != NULL;
+}
+
+bool script_names_usage(struct bytes text) {
+    static const char *const words[] = {"IDLETIME", "idletime", "FREQ'",
+                                        "freq'",    "FREQ\"",   "freq\""};
+    if (!has_word(text, "OBJECT") && !has_word(text, "object")) return false;
+    for (size_t i = 0; i < COUNT_OF(words); i++)
+        if (has_word(text, words[i])) return true;
+    return false;
+}
+
 void scripts_clear(struct scripts *scripts) {
     clear_table(scripts->permanent);
     clear_table(scripts->evictable);
@@ -89,7 +102,9 @@ const struct script *scripts_add(struct scripts *scripts, const char name[static
                                  struct bytes text, bool is_evictable, uint64_t hash_seed) {
     if (scripts_find(scripts, bytes_of(name, SHA1_TEXT_SIZE)) != NULL) return NULL;
     struct script *script = memory_allocate(sizeof(*script) + text.size);
-    *script = (struct script){.is_evictable = is_evictable, .size = text.size};
+    *script = (struct script){
+        .is_evictable = is_evictable, .names_usage = script_names_usage(text), .size = text.size};
+    scripts->may_name_usage |= script->names_usage;
     memcpy(script->name, name, sizeof(script->name));
     if (text.size > 0) memcpy(script->text, text.data, text.size);
     insert(scripts, script, hash_seed);

@@ -55,6 +55,7 @@ struct script {
     char name[SHA1_TEXT_SIZE];
     struct habit habit;
     bool is_evictable;
+    bool names_usage;      /* script_names_usage() */
     bool has_unlogged_use; /* node-local */
     uint32_t used_at;      /* scripts.additions when a use was last logged, or taken for the log */
     uint64_t size;         /* of the text */
@@ -66,9 +67,13 @@ struct scripts {                         /* zeroed: none */
     struct script *newest, *oldest;      /* of the evictable ones */
     uint64_t size;                       /* bytes of all texts */
     uint32_t additions;                  /* of evictable scripts; node-local, and it wraps */
+    bool may_name_usage;                 /* some script may have `names_usage` */
     bool has_unlogged_uses;              /* some script may have one */
     const struct script *recent; /* which ran last, or NULL: most likely the next one; not kept */
 };
+
+/* Whether the text looks as if it calls OBJECT IDLETIME or OBJECT FREQ. */
+bool script_names_usage(struct bytes text);
 
 void scripts_clear(struct scripts *scripts);
 uint32_t scripts_count(const struct scripts *scripts);

@@ -62,6 +62,39 @@ def test_cursor_is_valid_everywhere(cluster):
             check(nodes.equal_states(cluster), "the nodes have one state")
 
 
+def test_replaced_key_hides_nothing(cluster):
+    """The scan continues on a node that has loaded the new key from a snapshot."""
+    follower, names = cluster.follower(), NAMES[:500]
+    with Connection(cluster.leader()) as client:
+        client.do("SADD", "key", *names)
+        cursor, returned = client.ask("SSCAN key 0 COUNT 250")
+        client.do("SADD", "new", *reversed(names))
+        client.ask("RENAME new key")
+        check(nodes.equal_states(cluster), "the nodes have one state")
+        expect(follower.do("SAVE"), "+OK", "a snapshot")
+    follower.kill()
+    follower.start()
+    nodes.wait_until_served(cluster)
+    with Connection(follower) as client:
+        while cursor != "0":
+            cursor, page = client.do("SSCAN", "key", cursor, "COUNT", 100)
+            returned += page
+    expect(set(names) - set(returned), set(), "the members that the scan has missed")
+
+
+@pytest.mark.no_sanitizers
+def test_replaced_key_moves_to_another_shard():
+    names = NAMES[:20]
+    with shards.Shards(build.SERVER, [1, 1]) as (home, away):
+        home.do("SADD", "key", *names)
+        cursor, first = home.do("SSCAN", "key", 0)
+        home.do("SADD", "{key}new", *reversed(names))
+        home.do("RENAME", "{key}new", "key")
+        shards.migrate(home, away, (shards.key_slot("key"),) * 2)
+        cursor, second = away.do("SSCAN", "key", cursor, "COUNT", 100)
+        expect((cursor, set(first + second)), ("0", set(names)), "the scan across the move")
+
+
 def test_similar_keys_share_no_record(cluster):
     """The record of a paused scan passes to the scan of another key, which has the same names in reverse order.
     The keys differ in the same bits as the databases, which a weak hash would cancel."""

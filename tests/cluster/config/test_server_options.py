@@ -165,10 +165,10 @@ def test_no_touch(cluster):
         client.ask(line)
     expect(frequencies(), before, "no node counts a use")
     client.ask("TOUCH k")
-    expect(sum(frequencies()), sum(before) + 1, "TOUCH counts on its node")
+    expect(frequencies(), [then + 1 for then in before], "TOUCH counts")
     client.ask("CLIENT NO-TOUCH off")
     client.ask("INCR k")
-    check(all(now > then for now, then in zip(frequencies(), before)), "otherwise a write counts on all nodes")
+    expect(frequencies(), [then + 2 for then in before], "otherwise a write counts")
 
 
 def test_waitaof(cluster):

@@ -2,7 +2,7 @@
 equal on all nodes, also on one that loaded a snapshot or replayed its log."""
 import pytest
 
-from harness import build, nodes
+from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
@@ -11,6 +11,7 @@ LIMITER = "local t=redis.call('time') redis.call('zadd',KEYS[1],t[1],t[1]..t[2])
 CALL = "return redis.call(unpack(ARGV))"
 # The write keeps it from being tried as a read.
 STORE = "local r = redis.call(unpack(ARGV)) redis.call('set', 'stored', r) return r"
+IN_WRITER = "ERR OBJECT IDLETIME and OBJECT FREQ are not allowed in a script that writes"
 
 
 def fields(text):
@@ -59,15 +60,17 @@ def try_logged(client):
     for key in ("string", "list", "hash"):
         logged, real = client.do("EVAL", STORE, 0, "MEMORY", "USAGE", key), client.ask(f"MEMORY USAGE {key}")
         check(isinstance(logged, int) and real / 2 < logged < real * 2, f"{key}: {logged}, really {real}")
-    expect(client.do("EVAL", STORE, 0, "OBJECT", "IDLETIME", "list"), 0, "IDLETIME")
+    check(IN_WRITER in client.do("EVAL", STORE, 0, "OBJECT", "IDLETIME", "list"), "an error")
     client.ask("CONFIG SET maxmemory-policy allkeys-lfu")
-    expect(client.do("EVAL", STORE, 0, "OBJECT", "FREQ", "list"), 5, "FREQ")
+    check(IN_WRITER in client.do("EVAL", STORE, 0, "OBJECT", "FREQ", "list"), "an error")
     info = fields(client.do("EVAL", STORE, 0, "INFO"))
     for name, value in (("redis_version", "8.6.0"), ("role", "master"), ("loading", "0"),
                         ("maxmemory_policy", "allkeys-lfu")):
         expect(info.get(name), value, name)
-    check(4e6 < int(info["used_memory"]) < 5e6, f"3 MB of keys: {info['used_memory']}")
-    check(info["used_memory_human"].startswith(f"{int(info['used_memory']) >> 20}."), "human size")
+    expect(sorted(info), ["arch_bits", "cluster_enabled", "db0", "db3", "loading", "maxmemory_policy", "redis_mode",
+                          "redis_version", "role", "server_name"], "the fields that all nodes know")
+    client.ask("CONFIG SET maxmemory 1gb")
+    expect(fields(client.do("EVAL", STORE, 0, "INFO", "memory")).get("maxmemory"), str(1 << 30), "maxmemory")
     expect(info["db0"], f"keys={client.ask('DBSIZE')},expires=0,avg_ttl=0,subexpiry=0", "db0")
     check(info["db3"].startswith("keys=1,expires=1,avg_ttl=9"), info["db3"])
     expect(client.do("EVAL", STORE, 0, "INFO", "CLUSTER", "none"), "# Cluster\r\ncluster_enabled:0\r\n",
@@ -75,7 +78,7 @@ def try_logged(client):
     client.ask("CONFIG SET maxmemory-policy noeviction")
     client.do("EVAL", "for i = 0, 2999, 3 do redis.call('del', 'key:' .. i) end "
               "redis.call('set', 'stored', redis.call('info'))", 0)
-    check("used_memory:" in client.ask("GET stored"), "INFO after deletions in the same run")
+    check("db0:" in client.ask("GET stored"), "INFO after deletions in the same run")
 
 
 def try_reads(node):
@@ -86,6 +89,9 @@ def try_reads(node):
     # After a restart INFO compiles the libraries, which it must not do under a running script.
     info = fields(client.do("EVAL_RO", CALL, 0, "INFO"))
     expect(info.get("tcp_port"), str(node.address[1]), "INFO in a read describes the node")
+    for command in ("EVAL", "EVAL_RO"):
+        info = fields(client.do(command, f"return redis.call('INFO') -- new for {command}", 0))
+        expect(info.get("tcp_port"), str(node.address[1]), f"in the first run of {command}")
     expect(fields(client.ask("FCALL_RO info 0")).get("tcp_port"), str(node.address[1]), "in a function")
 
 
@@ -117,3 +123,27 @@ def test_values_are_equal():
         client.ask("ACL SETUSER app on nopass ~* +@all -info")
         client.ask("AUTH app x")
         check("no permissions to run" in client.do("EVAL", CALL, 0, "INFO"), "permissions apply")
+
+
+def test_older_log_keeps_its_constants():
+    with nodes.Cluster(build.SERVER, 1, ["--raft-peer-protocol", "24"]) as (node,), Connection(node) as client:
+        await_fact(lambda: "peer protocol version 24: its features are enabled" in node.log(), "the level is raised")
+        client.ask("SET list 1")
+        expect(client.do("EVAL", STORE, 0, "OBJECT", "IDLETIME", "list"), 0, "IDLETIME")
+        expect(client.do("EVAL", STORE, 0, "INFO", "server", "clients", "memory", "replication").split("arch_bits")[1],
+               ":64\r\nuptime_in_seconds:0\r\nuptime_in_days:0\r\n\r\n# Clients\r\nconnected_clients:1\r\n"
+               "blocked_clients:0\r\n\r\n# Memory\r\n"
+               + "".join(f"used_memory{kind}:1048930\r\nused_memory{kind}_human:1.00M\r\n"
+                         for kind in ("", "_rss", "_peak"))
+               + "maxmemory:0\r\nmaxmemory_human:0B\r\nmaxmemory_policy:noeviction\r\n"
+               "mem_fragmentation_ratio:1.00\r\n\r\n# Replication\r\nrole:master\r\nconnected_slaves:0\r\n", "INFO")
+
+
+@pytest.mark.no_sanitizers
+def test_info_in_a_read_on_another_shard():
+    """That shard has no connection of the client for the node's INFO to describe."""
+    with (shards.Shards(build.SERVER, [1, 1], spread=True, standalone=True) as groups,
+          Connection(groups[0][0].standalone) as client):
+        key = shards.tag_in(*shards.even_ranges(2)[1])
+        for _ in range(3):
+            expect(fields(client.do("EVAL_RO", CALL, 1, key, "INFO", "replication")), {"role": "master"}, "INFO")

@@ -294,12 +294,13 @@ Test(driver_calls, a_packet_needs_the_protocol_that_introduced_it) {
     static const struct {
         enum packet_kind kind;
         uint32_t protocol;
-    } cases[] = {{PACKET_CLOCK, 4},        {PACKET_USES_ASK, 5},    {PACKET_USES, 5},
-                 {PACKET_HALT, 7},         {PACKET_SKIPS, 7},       {PACKET_THROTTLE, 7},
-                 {PACKET_UNSYNCED, 9},     {PACKET_PROFILE, 10},    {PACKET_SETTLED, 12},
-                 {PACKET_RELAYED, 25},     {PACKET_CAPACITY, 13},   {PACKET_CATCH_UP, 15},
-                 {PACKET_DISK, 15},        {PACKET_WITNESS, 16},    {PACKET_DATA_REPORT, 16},
-                 {PACKET_FREE_MEMORY, 22}, {PACKET_SCRIPT_USES, 24}};
+    } cases[] = {{PACKET_CLOCK, 4},        {PACKET_USES_ASK, 5},     {PACKET_USES, 5},
+                 {PACKET_HALT, 7},         {PACKET_SKIPS, 7},        {PACKET_THROTTLE, 7},
+                 {PACKET_UNSYNCED, 9},     {PACKET_PROFILE, 10},     {PACKET_SETTLED, 12},
+                 {PACKET_RELAYED, 25},     {PACKET_CAPACITY, 13},    {PACKET_CATCH_UP, 15},
+                 {PACKET_DISK, 15},        {PACKET_WITNESS, 16},     {PACKET_DATA_REPORT, 16},
+                 {PACKET_FREE_MEMORY, 22}, {PACKET_SCRIPT_USES, 24}, {PACKET_USAGE_POLL, 25},
+                 {PACKET_USAGE_ANSWER, 25}};
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct replica_packet *packet = packet_create(1, false, cases[i].kind);
         cr_expect_eq(replica_packet_protocol(packet), cases[i].protocol, "row %zu", i);

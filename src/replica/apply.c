@@ -4,6 +4,7 @@
  * a record of the batch, and the command in the record. The features on the way are in apply/. */
 #include "src/replica/apply/apply_internal.h"
 #include "src/replica/apply/lookahead.h"
+#include "src/replica/cluster/usage_polls.h"
 #include "src/replica/consensus/deferral.h"
 #include "src/replica/consensus/smallest_member.h"
 #include "src/replica/node_internal.h"
@@ -12,7 +13,6 @@
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/memory_admission.h"
 #include "src/replica/session/tracking.h"
-#include "src/replica/session/usage_polls.h"
 #include "src/replica/shards/relay.h"
 #include "src/replica/source/source_apply.h"
 #include "src/replica/state/request_record.h"

@@ -1,8 +1,8 @@
 /* events.c: dispatches packets from peers and disk completions. */
+#include "src/replica/cluster/usage_polls.h"
 #include "src/replica/consensus/fullest_member.h"
 #include "src/replica/consensus/smallest_member.h"
 #include "src/replica/node_internal.h"
-#include "src/replica/session/usage_polls.h"
 #include "src/replica/shards/relay.h"
 
 /* Committed entries can arrive faster than this node stores or applies them: from a source, while

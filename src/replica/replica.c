@@ -3,10 +3,10 @@
 
 #include "base/memory.h"
 #include "base/table.h"
+#include "src/replica/cluster/usage_polls.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/search/search_internal.h"
 #include "src/replica/session/rights.h"
-#include "src/replica/session/usage_polls.h"
 #include "src/replica/shards/relay.h"
 #include "src/replica/state/task.h"
 #include "storages/core/scripts/scripts.h"
@@ -100,6 +100,8 @@ static const struct replica_callbacks callbacks = {
     .receives_snapshot = receives_snapshot,
     .elected = on_elected,
     .members_changed = replica_note_members,
+    .admit_usage = usage_polls_admit,
+    .review_script = usage_polls_review_script,
     .combine_usage = usage_polls_combine,
     .is_replaying = usage_polls_is_replaying,
     .published = relay_published,

@@ -1,10 +1,10 @@
 /* timers.c: ticks, the end of an event-loop iteration, and the time of the next tick. */
 #include "base/table.h"
+#include "src/replica/cluster/usage_polls.h"
 #include "src/replica/consensus/contention.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/remote/listening.h"
 #include "src/replica/search/search.h"
-#include "src/replica/session/usage_polls.h"
 #include "storages/core/keyspace/field_schedule.h"
 #include "storages/core/keyspace/waiters.h"
 

@@ -12,7 +12,7 @@
  *   hamok-time-ms, …    the state outside the keys: see storages/state_parts.c
  *   hamok-forms         before up to 1024 keys: which of their records are text that looks like an
  *                       integer, or "raw" (see rdb_format.h)
- *   hamok-stamp         before a key: its stamp, unless that is 0 (keyspace/stamps.h)
+ *   hamok-stamp         before a key: its stamp, unless that is 0 (structures/stamps.h)
  *   hamok-digest        the full digest, as storages_digest() gives it: at the end
  * Names that begin with "hamok-" are for these alone. Everything else that a node's state has (log
  * index, term, members, origins) is its owner's and comes as further pairs. */

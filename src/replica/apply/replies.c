@@ -1,9 +1,9 @@
 /* replies.c: connects a record of this node's own batch with the client that waits for it. */
 #include "src/replica/apply/apply_internal.h"
+#include "src/replica/cluster/usage_polls.h"
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/tracking.h"
-#include "src/replica/session/usage_polls.h"
 
 /* Also answers the commands that are before this write in the session's reply queue. */
 static struct session *take_session(struct apply *apply) {

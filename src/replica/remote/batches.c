@@ -3,9 +3,9 @@
  * Only one entry with a given number is ever applied, so each leader may write its own version. It
  * adds what only this shard knows: the users' numbers and the memory allowance. It also leaves out
  * the units that cannot run, which keeps their retries small. */
+#include "src/replica/cluster/usage_polls.h"
 #include "src/replica/remote/remote_internal.h"
 #include "src/replica/session/driver_checks.h"
-#include "src/replica/session/usage_polls.h"
 #include "src/replica/state/request_record.h"
 #include "storages/core/delivery/delivery.h"
 

@@ -1,11 +1,11 @@
 /* reads.c: the leader runs a gateway's reads outside the log, at once or at a read index. They
  * have no effect, so a repeated request simply runs again. */
+#include "src/replica/cluster/usage_polls.h"
 #include "src/replica/consensus/large_entries.h"
 #include "src/replica/remote/all_keys.h"
 #include "src/replica/remote/remote_internal.h"
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/run.h"
-#include "src/replica/session/usage_polls.h"
 #include "src/replica/state/request_record.h"
 
 /* The reads that follow so many bytes of results are returned. A full node has a lower limit. */

@@ -13,10 +13,10 @@
 #include "src/replica/session/provisional_login.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/slot_checks.h"
-#include "src/replica/session/usage_polls.h"
 #include "src/replica/state/request_record.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/command/exec_condition.h"
+#include "storages/generic/keys.h"
 
 static inline bool passes(struct verdict verdict) {
     return LIKELY(verdict.kind == VERDICT_RUN);
@@ -84,6 +84,18 @@ static struct verdict check_timing(struct replica *replica, struct session *sess
         session_trial_waits(replica, session, request))
         return verdict_wait(REASON_READ_INDEX);
     return verdict_run();
+}
+
+/* OBJECT may have to ask the other nodes first (cluster/usage_polls.h). */
+static inline struct verdict check_key_usage(struct replica *replica, struct session *session,
+                                             const struct request *request) {
+    const struct command *command = request->command;
+    bool may_ask = session->in_multi ? command->id == ID_EXEC
+                                     : keys_asks_for_usage(command->id) ||
+                                           (command->flags & COMMAND_SCRIPTED) != 0;
+    return UNLIKELY(may_ask || session->awaits_usage_script)
+               ? replica->callbacks->admit_usage(replica, session, request)
+               : verdict_run();
 }
 
 struct verdict session_admit(struct replica *replica, struct session *session,

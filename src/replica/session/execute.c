@@ -7,7 +7,6 @@
 #include "src/replica/session/provisional_login.h"
 #include "src/replica/session/run.h"
 #include "src/replica/session/session_internal.h"
-#include "src/replica/session/usage_polls.h"
 #include "src/replica/state/task.h"
 #include "storages/generic/enabled_modules.h"
 
@@ -97,8 +96,8 @@ bool session_run(struct replica *replica, struct session *session, const struct 
 
     /* Check that its reply is final. */
     if (script_asked_for_usage(replica) &&
-        usage_polls_review_script(replica, &reply, before,
-                                  call.is_trial ? !call.has_failed : may_need_tick)) {
+        replica->callbacks->review_script(replica, &reply, before,
+                                          call.is_trial ? !call.has_failed : may_need_tick)) {
         discard_run(replica, session, &call, before);
         return false;
     }

@@ -9,6 +9,11 @@ static inline bool command_is_node_local(const struct command *command) {
     return command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL;
 }
 
+/* Whether the command that has just run is a script that needs usage_polls_review_script(). */
+static inline bool script_asked_for_usage(const struct replica *replica) {
+    return UNLIKELY(replica->script_poll != NULL);
+}
+
 /* Calls into gateway/ and remote/. */
 struct gateway_callbacks {
     /* For a standalone client, and for all once the node has a gateway: see check_slots(). */

@@ -318,7 +318,8 @@ struct search_link {
 /* Calls into later folders, where the recursion is real: the core's output starts work there, and
  * that work steps the core again. replica_create() sets them. Only `published` is called per
  * command, and only with several shards; `begin_answer` for each blocked client that is served. The
- * last two are for search queries, scripts, and the other commands of clients that query. */
+ * last two are for search queries, scripts, and the other commands of clients that query.
+ * `admit_usage` is for scripts, EXEC and OBJECT. */
 struct replica_callbacks {
     void (*snapshot_installed)(struct replica *replica);
     /* For the core, or for a halted node. */
@@ -328,6 +329,10 @@ struct replica_callbacks {
     bool (*receives_snapshot)(const struct replica *replica);
     void (*elected)(struct replica *replica);
     void (*members_changed)(struct replica *replica);
+    struct verdict (*admit_usage)(struct replica *replica, struct session *session,
+                                  const struct request *request);
+    bool (*review_script)(struct replica *replica, struct reply *reply, size_t mark,
+                          bool may_repeat);
     bool (*combine_usage)(void *replica, const struct command_call *call, uint32_t *figure);
     bool (*is_replaying)(const void *replica);
     void (*published)(void *replica, struct bytes channel, struct bytes text);
@@ -355,7 +360,10 @@ struct replica {
     struct random random;
     struct table *sessions; /* by id */
     struct scan_memory *scans;
+
+    /* Written by: cluster/usage_polls.c, remote/reads.c, replica.c */
     struct usage_polls *usage_polls;
+    struct usage_poll *script_poll; /* of the running script, if it has asked for a key */
 
     /* Written by: replica.c, consensus/consensus_internal.h, cluster/changes.c,
      * snapshot/snapshots.c */

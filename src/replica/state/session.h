@@ -203,8 +203,7 @@ struct session {
     struct wait wait;                         /* of its next command */
     uint64_t freshness_barrier, freshness_us; /* session/reads.c; barrier 0: it has needed none */
     uint64_t freshness_bytes;                 /* input_bytes when that barrier began */
-    bool awaits_usage_script; /* usage_polls.h: nothing is admitted until it is answered */
-    uint32_t subscriptions;   /* planned when parsed: decide RESP2's subscribed context */
+    uint32_t subscriptions; /* planned when parsed: decide RESP2's subscribed context */
     bool subscribed_ever;
     struct table *topics_planned[TOPIC_KINDS];   /* see subscriptions above; NULL: none */
     const struct shard_member *parked_successor; /* its blocked command gets MOVED there; or NULL */
@@ -268,6 +267,9 @@ struct session {
     /* Written by: shards/ */
     struct buffer awaited_counts; /* of struct awaited_count; see session_sendable_size() */
     bool has_missed_message;      /* so it gets no later one before its connection ends */
+
+    /* Written by: cluster/usage_polls.c */
+    bool awaits_usage_script; /* nothing more is admitted until that script is answered */
 
     /* Written by: search/ */
     struct session_queries queries;

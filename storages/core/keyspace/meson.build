@@ -24,7 +24,6 @@ storages_sources += files(
   'scan.c',
   'script_clock.c',
   'settings_table.c',
-  'stamps.c',
   'waiters.c',
   'subkey_events.c',
   'work.c',

@@ -1,4 +1,5 @@
-/* scan.c: the parsing that SCAN and its relatives have in common, in Redis's order of errors. */
+/* scan.c: the parsing that SCAN and its relatives have in common, in Redis's order of errors;
+ * their cursors; and the stamps in those. */
 #include "storages/core/keyspace/scan.h"
 
 #include "base/hash.h"
@@ -6,6 +7,7 @@
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/state.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/core/structures/scan_memory.h"
 #include "storages/core/structures/settings.h"
@@ -112,8 +114,8 @@ uint64_t scan_page_size(const struct scan_request *request, uint32_t restarts, u
 }
 
 struct scan_range scan_range(struct scan_request *request, const struct bytes *key, uint32_t span) {
-    bool has_stamps = command_has_level(request->call, LEVEL_OF_TABLE_STAMPS);
-    uint64_t size = scan_page_size(request, has_stamps ? take_upper_bits(request, key) : 0, span);
+    bool is_stamped = command_has_level(request->call, LEVEL_OF_TABLE_STAMPS);
+    uint64_t size = scan_page_size(request, is_stamped ? take_upper_bits(request, key) : 0, span);
     uint64_t position = request->cursor;
     if (command_has_level(request->call, LEVEL_OF_SCAN_MEMORY))
         position = scan_cursor_position(position);
@@ -160,4 +162,81 @@ void scan_reply_empty(struct command_call *call) {
     reply_array(call->reply, 2);
     reply_bulk(call->reply, BYTES("0"));
     reply_array(call->reply, 0);
+}
+
+/* --- the stamps of keys (stamps.h) ------------------------------------------------------------ */
+
+static bool has_stamps(const struct storages *storages) {
+    return storages->level >= LEVEL_OF_TABLE_STAMPS;
+}
+
+bool stamps_apply_to(const struct storages *storages, const struct item *item) {
+    return has_stamps(storages) && item_type_of(item) != ITEM_RECORD &&
+           storages_class(storages, item_type_of(item))->has_pages != NULL;
+}
+
+uint16_t stamps_of_key(const struct storages *storages, uint8_t db, const struct item *item) {
+    return (uint16_t)(storages->stamps.databases[db] + item_stamp(item));
+}
+
+bool stamps_adopt(const struct storages *storages, struct item *item, uint16_t stamp) {
+    if (!stamps_apply_to(storages, item)) return false;
+    item_set_stamp(item, (uint16_t)(stamp - storages->stamps.databases[0]));
+    return true;
+}
+
+/* A value without pages passes its stamp on, because a scan of its predecessor may be paused. */
+void stamps_note_removal(struct storages *storages, const struct item *item) {
+    if (!stamps_apply_to(storages, item)) return;
+    uint16_t stamp = item_stamp(item);
+    if (stamp == 0 && !storages_class(storages, item_type_of(item))->has_pages(item_value(item)))
+        return;
+    storages->stamps.is_unit_open = true;
+    if (storages->stamps.next <= stamp) storages->stamps.next = stamp + 1u;
+}
+
+void stamps_note_successor(struct storages *storages, struct item *item) {
+    if (stamps_apply_to(storages, item)) item_set_stamp(item, (uint16_t)storages->stamps.next);
+}
+
+/* --- the stamps of databases ------------------------------------------------------------------ */
+
+/* The step is odd, so the stamp changes. It varies, so that it does not regularly cancel the
+ * difference between the stamps of two keys, or of two shards. */
+static void advance(struct storages *storages, uint8_t db) {
+    const uint64_t spread = 40503; /* 2^16 divided by the golden ratio */
+    uint16_t *stamp = &storages->stamps.databases[db];
+    *stamp = (uint16_t)(*stamp + (2 * (uint64_t)storages->now_ms + 1) * spread);
+}
+
+void stamps_note_new_table(const struct command_call *call, uint8_t db) {
+    struct storages *storages = call->storages;
+    if (!has_stamps(storages)) return;
+    if (table_span(storages->databases[db].table) > 0) advance(storages, db);
+    if (call->command == NULL) return; /* Later entries load a file into it. */
+    storages->stamps.is_unit_open = true;
+    database_set_add(&storages->stamps.replaced, db);
+}
+
+void stamps_note_lost_holes(struct storages *storages, uint8_t db) {
+    if (!has_stamps(storages)) return;
+    storages->stamps.is_unit_open = true;
+    database_set_add(&storages->stamps.lost_holes, db);
+}
+
+/* A deleted element that returns without its hole gets a higher position. */
+void stamps_end_command(const struct command_call *call) {
+    if ((call->command->flags & (COMMAND_WRITE | COMMAND_NEVER_GROWS)) != COMMAND_WRITE) return;
+    for (uint8_t db; database_set_pop(&call->storages->stamps.lost_holes, &db);)
+        advance(call->storages, db);
+}
+
+/* An empty database has no key that a scan could miss, so it returns to short cursors. */
+void stamps_end_unit(struct storages *storages) {
+    struct stamps *stamps = &storages->stamps;
+    for (uint8_t db; database_set_pop(&stamps->replaced, &db);)
+        if (storages_db_size(storages, db) == 0) stamps->databases[db] = 0;
+    stamps->lost_holes = (struct database_set){0};
+    stamps->next = 0;
+    stamps->is_unit_open = false;
 }

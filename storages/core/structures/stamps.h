@@ -22,6 +22,8 @@ struct stamps { /* zeroed: nothing was ever replaced */
     uint16_t databases[STORAGES_DATABASES_MAX];
 };
 
+/* --- in keyspace/scan.c ----------------------------------------------------------------------- */
+
 /* The stamp that a scan of this key sees. It also changes with that of the database. */
 uint16_t stamps_of_key(const struct storages *storages, uint8_t db, const struct item *item);
 /* For a key from another shard. False if its type has no stamp. */

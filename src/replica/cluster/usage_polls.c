@@ -4,11 +4,12 @@
  *                       each with its size (4). A name is the database (1) and the key.
  * PACKET_USAGE_ANSWER   the owner and the number, the seconds for which each node id has been
  *                       silent (4 each), and a figure for each name (4 each). */
-#include "src/replica/session/usage_polls.h"
+#include "src/replica/cluster/usage_polls.h"
 
 #include "base/table.h"
 #include "storages/core/cluster/wire.h"
 #include "storages/core/keyspace/state.h"
+#include "storages/generic/keys.h"
 
 enum {
     PATIENCE_US = 500 * 1000, /* for an answer */
@@ -407,9 +408,8 @@ bool usage_polls_admit_remote(struct replica *replica, struct bytes records, str
 
 /* The first call of a run decides whether the script's last poll still counts. */
 static struct usage_poll *poll_of_script(struct replica *replica, uint64_t owner) {
-    struct usage_polls *polls = replica->usage_polls;
-    if (polls->script != NULL) return polls->script;
-    struct usage_poll *poll = polls->script = open_poll(replica, owner | of_script);
+    if (replica->script_poll != NULL) return replica->script_poll;
+    struct usage_poll *poll = replica->script_poll = open_poll(replica, owner | of_script);
     uint32_t rounds = poll->rounds;
     if (!is_fresh(replica, poll)) reset_poll(poll);
     poll->rounds = rounds;
@@ -444,8 +444,8 @@ bool usage_polls_combine(void *context, const struct command_call *call, uint32_
 
 bool usage_polls_review_script(struct replica *replica, struct reply *reply, size_t mark,
                                bool may_repeat) {
-    struct usage_poll *poll = replica->usage_polls->script;
-    replica->usage_polls->script = NULL;
+    struct usage_poll *poll = replica->script_poll;
+    replica->script_poll = NULL;
     bool is_lacking = poll->is_lacking, waits = !is_complete(replica, poll);
     poll->is_lacking = false;
     if (is_lacking) reply_rewind(reply, mark);

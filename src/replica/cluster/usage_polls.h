@@ -8,14 +8,10 @@
 #pragma once
 
 #include "src/replica/session/session_internal.h"
-#include "storages/generic/keys.h"
 
-struct usage_poll;
-
-struct usage_polls {           /* zeroed: none */
-    struct table *polls;       /* of struct usage_poll, by owner; NULL until the first */
-    struct usage_poll *script; /* of the running script, if it has asked for a key */
-    uint32_t unresponsive;     /* the members that have not answered in time, as bits 1 << id */
+struct usage_polls {       /* zeroed: none */
+    struct table *polls;   /* of struct usage_poll, by owner; NULL until the first */
+    uint32_t unresponsive; /* the members that have not answered in time, as bits 1 << id */
     uint64_t tended_us;
     bool runs_remote_read; /* remote/reads.c sets it meanwhile */
 };
@@ -31,28 +27,15 @@ bool usage_polls_is_replaying(const void *replica);
 /* For the request that the session has just parsed. */
 struct verdict usage_polls_admit(struct replica *replica, struct session *session,
                                  const struct request *request);
-static inline struct verdict check_key_usage(struct replica *replica, struct session *session,
-                                             const struct request *request) {
-    const struct command *command = request->command;
-    bool may_ask = session->in_multi ? command->id == ID_EXEC
-                                     : keys_asks_for_usage(command->id) ||
-                                           (command->flags & COMMAND_SCRIPTED) != 0;
-    return UNLIKELY(may_ask || session->awaits_usage_script)
-               ? usage_polls_admit(replica, session, request)
-               : verdict_run();
-}
 
 /* The same on the leader, for the records of a gateway's unit. `later` has the rest of the request.
  * False if the unit has to wait. */
 bool usage_polls_admit_remote(struct replica *replica, struct bytes records, struct bytes later,
                               bool is_logged);
 
-/* Whether the command that has just run is a script that needs usage_polls_review_script(). */
-static inline bool script_asked_for_usage(const struct replica *replica) {
-    return UNLIKELY(replica->usage_polls->script != NULL);
-}
-/* If the script has lacked a figure, this drops its reply, which begins at `mark`. It then returns
- * true, and the caller has to run the script again, or it replies with an error. */
+/* Call if script_asked_for_usage(). If the script has lacked a figure, this drops its reply, which
+ * begins at `mark`. It then either returns true, and the caller has to run the script again, or
+ * replies with an error. */
 bool usage_polls_review_script(struct replica *replica, struct reply *reply, size_t mark,
                                bool may_repeat) MUST_USE;
 

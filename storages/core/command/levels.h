@@ -118,7 +118,6 @@ enum storages_level {
     LEVEL_OF_UNTOUCHED_PAGES = 24, /* the memory limit names what only RLIMIT_DATA counts */
     LEVEL_OF_LOANS = 25,           /* a popped element is lent until the client's node takes it */
     LEVEL_OF_WHOLE_UNITS = 25,     /* a unit that a limit stops leaves no writes */
-    LEVEL_OF_INDEX_READS = 25,     /* a follower's request may confirm the leader for its read */
     LEVEL_OF_LARGE_DOCUMENTS = 25, /* DD reads a key within the same limits as the index */
     LEVEL_OF_ONE_VERSION = 25,     /* redis-compatibility also sets the reported version */
     LEVEL_OF_SAFE_SCRIPTS = 25,    /* scripts always follow rename-command and the slot rules */

@@ -126,10 +126,12 @@ static void append_error(struct reply *reply, struct bytes text) {
 }
 
 void reply_error(struct reply *reply, const char *text) {
+    reply->lacked_memory |= strncmp(text, "OOM ", strlen("OOM ")) == 0;
     append_error(reply, bytes_of_text(text));
 }
 
 void reply_error_format(struct reply *reply, const char *format, ...) {
+    reply->lacked_memory |= strncmp(format, "OOM ", strlen("OOM ")) == 0;
     if (reply->out == NULL) {
         count_error(reply, bytes_of_text(format));
         return;

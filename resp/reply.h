@@ -35,12 +35,14 @@ struct reply_guard {
 };
 
 struct reply {
-    struct buffer *out;   /* NULL: discard */
-    uint8_t protocol;     /* 2 or 3 */
-    bool overflowed;      /* the limit was reached; `out` has been NULL since then */
-    bool is_read;         /* for the guard: an error may take the place of what is being written */
-    bool is_only_counted; /* by a guard, which empties the buffer and may skip a write */
-    uint32_t errors;      /* how many error replies were written, also when discarding */
+    struct buffer *out; /* NULL: discard */
+    uint8_t protocol;   /* 2 or 3 */
+    bool overflowed;    /* the limit was reached; `out` has been NULL since then */
+    bool is_read;       /* for the guard: an error may take the place of what is being written */
+    bool is_only_counted : 1; /* by a guard, which empties the buffer and may skip a write */
+    bool lacked_memory : 1;   /* an -OOM error was written, also when discarding */
+    bool lacked_budget : 1;   /* the same for an error about too much work */
+    uint32_t errors;          /* how many error replies were written, also when discarding */
     struct reply_error_counts *error_counts; /* where they are counted by code; may be NULL */
     size_t limit_bytes;        /* for out->size, including earlier contents; 0: no limit */
     struct reply_guard *guard; /* NULL: the buffer grows freely */

@@ -208,6 +208,25 @@ static const struct state_part script_time_part = {.name = RDB_AUX_SCRIPT_TIME,
                                                    .load = load_script_time,
                                                    .digest = digest_script_time};
 
+/* --- the units that are refused after a rollback ---------------------------------------------- */
+
+static void save_stopped(const struct storages *storages, struct part_writer *writer) {
+    stopped_units_save(&storages->stopped_units, &writer->value);
+}
+
+static bool load_stopped(struct storages *storages, struct aux_field field) {
+    return stopped_units_load(&storages->stopped_units, field.value);
+}
+
+static uint64_t digest_stopped(const struct storages *storages, uint64_t digest) {
+    return stopped_units_digest(&storages->stopped_units, digest);
+}
+
+static const struct state_part stopped_part = {.name = RDB_AUX_STOPPED_UNITS,
+                                               .save = save_stopped,
+                                               .load = load_stopped,
+                                               .digest = digest_stopped};
+
 /* --- the rolling digest, which is not part of the full digest --------------------------------- */
 
 static void save_rolling_digest(const struct storages *storages, struct part_writer *writer) {
@@ -758,6 +777,7 @@ static const struct state_part *const file_order[] = {
     &incomplete_part,
     &loans_part,
     &stamps_part,
+    &stopped_part,
 };
 
 static const struct state_part *const digest_order[] = {
@@ -783,6 +803,7 @@ static const struct state_part *const digest_order[] = {
     &restore_part,
     &loans_part,
     &stamps_part,
+    &stopped_part,
 };
 /* clang-format on */
 

@@ -557,6 +557,7 @@ static void tidy_after_write(struct storages *storages, const struct bytes *args
 /* Like allowance_run_in_script(), for a pop or for a write after one. */
 static bool run_journaled(struct caller *caller, struct command_call *call) {
     pop_journal_review(&caller->pops, call, caller->host.memory_used);
+    caller->has_lasting_change |= caller->host.can_undo && caller->pops.undos.size == 0;
     if (caller->pops.undos.size == 0)
         caller->room_before_pops = caller_room(call->storages).bytes + caller->delivery_bytes;
     bool goes_on = pop_journal_run(&caller->pops, call);
@@ -582,6 +583,9 @@ static void run_counted(struct caller *caller, struct command_call *call) {
     uint64_t used = caller->host.memory_used, own = MEMBER_MINIMUM_BYTES + caller->delivery_bytes;
     meter->scratch_bytes = used > own ? used - own : 0;
     if (!call->only_reads) intake_prepare(meter, call->command);
+    bool writes = (call->command->flags & COMMAND_WRITE) != 0;
+    uint64_t digest = writes ? storages_rolling_digest(storages) : 0;
+    size_t journaled = caller->pops.undos.size;
     bool goes_on =
         needs_journal(caller, call) ? run_journaled(caller, call) : allowance_run_in_script(call);
     if (UNLIKELY(meter->gate.has_withheld) && !call->only_reads) {
@@ -592,8 +596,11 @@ static void run_counted(struct caller *caller, struct command_call *call) {
     }
     meter->scratch_bytes = 0;
     if (work->refused_script) work->done += caller->host.budget_left + 1;
-    if ((call->command->flags & COMMAND_WRITE) != 0) {
-        caller->host.has_changed |= storages_rolling_digest(storages) != caller->first_digest;
+    if (writes) {
+        uint64_t digest_after = storages_rolling_digest(storages);
+        caller->host.has_changed |= digest_after != caller->first_digest;
+        caller->has_lasting_change |=
+            digest_after != digest && caller->pops.undos.size <= journaled;
         tidy_after_write(storages, call->args, call->count);
     }
     check_messages(caller);
@@ -628,6 +635,8 @@ static void run_command(struct caller *caller, struct command_call *call) {
  * false on a node that has no client to answer. */
 static bool leave_log(struct caller *caller) {
     CHECK(!caller->has_called_write);
+    caller->unit = NULL;
+    caller->host.answers_stop = false;
     caller->has_left_log = caller->outer->only_reads = true;
     caller->logged_budget_left = caller->host.budget_left;
     caller->logged_message_bytes = caller_message_bytes(caller);
@@ -691,6 +700,16 @@ static void call_if_allowed(struct caller *caller, const struct command *command
     tell_witness(caller, &call, reply->errors, false);
 }
 
+/* Before the first change, the program may handle the error of a limit itself, as in Redis. */
+static void note_limit(struct caller *caller, const struct command *command,
+                       const struct reply *reply) {
+    caller->refusal = UNLIKELY(reply->lacked_memory) ? whole_unit_memory_stop(caller->outer) : 0;
+    if (UNLIKELY(caller->refusal != UNIT_NOT_STOPPED))
+        caller->host.gives_up |= caller->host.has_changed || caller->unit->has_changed;
+    else if (command != NULL && (command->flags & COMMAND_PUBSUB) != 0)
+        caller->unit->has_messages = true;
+}
+
 static void caller_call(struct engine_host *host, const struct bytes *args, uint32_t count,
                         struct reply *reply) {
     struct caller *caller = (struct caller *)(void *)host;
@@ -698,6 +717,7 @@ static void caller_call(struct engine_host *host, const struct bytes *args, uint
     struct bytes *copy = NULL;
     const struct command *command = find_command(caller, args, count, &copy);
     call_if_allowed(caller, command, copy == NULL ? args : copy, count, reply);
+    if (caller->unit != NULL) note_limit(caller, command, reply);
     if (UNLIKELY(copy != NULL)) memory_release(copy);
     host->work = caller->work->done - began;
 }
@@ -768,19 +788,52 @@ static void add_delivery_room(struct caller *caller) {
     caller->host.room.bytes += caller->delivery_bytes;
 }
 
+static enum unit_stop stop_of(const struct caller *caller, const struct engine_run *run) {
+    if (caller->exceeds_maxmemory) return caller->exceeds_member ? STOP_MEMBER : STOP_OVERSHOOT;
+    switch (run->stop != 0 ? run->stop : run->outcome) {
+    case ENGINE_ROOM:
+        return STOP_MEMBER;
+    case ENGINE_MEMORY:
+        return STOP_LUA_MEMORY;
+    case ENGINE_BUDGET:
+        return caller->host.has_changed ? STOP_LUA_WRITE_BUDGET : STOP_LUA_BUDGET;
+    case ENGINE_FAILED:
+    case ENGINE_GIVEN_UP:
+        return caller->refusal;
+    default:
+        return UNIT_NOT_STOPPED;
+    }
+}
+
+/* Pops alone need no rollback. */
+static void end_in_unit(struct caller *caller, const struct engine_run *run) {
+    struct unit_progress *unit = caller->unit;
+    unit->stop = stop_of(caller, run);
+    unit->has_error = run->stop == 0 || run->stop == ENGINE_FAILED;
+    unit->has_changed |= caller->has_lasting_change;
+    if (UNLIKELY(unit->stop != UNIT_NOT_STOPPED) && caller->host.can_undo && !unit->has_changed) {
+        pop_journal_undo(&caller->pops, caller->outer);
+        whole_unit_note_undo(caller->outer->storages);
+    } else {
+        unit->has_changed |= caller->host.can_undo;
+    }
+}
+
 void caller_end(struct caller *caller, const struct engine_run *run) {
     enum { NEGLIGIBLE_BYTES = 128 }; /* intake_charge_of() covers them */
     struct command_call *outer = caller->outer;
-    if (LIKELY(run->reply_bytes <= NEGLIGIBLE_BYTES && !run->lacked_room &&
-               !caller->host.can_undo) ||
+    bool lacked_room = run->stop == ENGINE_ROOM;
+    if (caller->unit != NULL) end_in_unit(caller, run);
+    if (LIKELY(run->reply_bytes <= NEGLIGIBLE_BYTES && !lacked_room && !caller->host.can_undo) ||
         !delivery_is_limited(outer))
         return;
     struct meter *meter = storages_meter(outer->storages);
     if (caller->host.has_changed || outer->owes_reply)
         delivery_charge(meter, outer->origin, run->reply_bytes);
-    meter->gate.has_withheld |= run->lacked_room && outer->owes_reply &&
-                                (!caller->host.has_changed || caller->host.can_undo);
-    if (run->lacked_room || caller->exceeds_member) pop_journal_undo(&caller->pops, outer);
+    meter->gate.has_withheld |=
+        lacked_room && outer->owes_reply && (!caller->host.has_changed || caller->host.can_undo);
+    if (caller->unit == NULL && (lacked_room || caller->exceeds_member))
+        pop_journal_undo(&caller->pops, outer);
     buffer_clear(&caller->pops.undos);
 }
 
@@ -803,5 +856,10 @@ void caller_init(struct caller *caller, struct command_call *outer, bool is_read
         .first_digest = storages_rolling_digest(outer->storages),
         .first_message_bytes = outbox->message_bytes,
     };
+    struct unit_progress *unit = storages_unit(outer->storages);
+    if (unit->is_open && !outer->only_reads && outer->command->place == COMMAND_LOG) {
+        caller->unit = unit;
+        unit->has_program = caller->host.answers_stop = true;
+    }
     add_delivery_room(caller);
 }

@@ -6,6 +6,7 @@
 #include "storages/core/cluster/slot_rules.h"
 #include "storages/core/command/command.h"
 #include "storages/core/scripts/script_watch.h"
+#include "storages/core/units/whole_unit.h"
 #include "storages/generic/pop_journal.h"
 
 struct caller {
@@ -45,6 +46,10 @@ struct caller {
     struct pop_journal pops;
     uint64_t room_before_pops;
 
+    struct unit_progress *unit; /* NULL unless a stop takes the program's writes back */
+    bool has_lasting_change;    /* one that `pops` cannot undo */
+    enum unit_stop refusal;     /* the limit that has refused its last call, if any */
+
     /* A program in the log has reached a search query, and so its replicated part has
      * ended. Only its client's node continues it, as a read. These values are of that moment. */
     bool has_left_log;
@@ -65,5 +70,5 @@ void caller_keep_slot(struct caller *caller);
 
 /* Lent until the program has ended: the call. */
 void caller_init(struct caller *caller, struct command_call *outer, bool is_read_only);
-/* After the run: charges its reply, or undoes its last pops. */
+/* After the run: charges its reply, or undoes its last pops. Reports a limit to `unit`. */
 void caller_end(struct caller *caller, const struct engine_run *run);

@@ -514,11 +514,11 @@ void engine_run(struct engine *engine, struct engine_run *run) {
     } else {
         /* Perhaps only while its reply was written: then the run has come to its end before. */
         if (run->outcome == 0) note_end(engine, stopped);
-        run->lacked_room = stopped == ENGINE_ROOM;
+        run->stop = stopped;
         reply_rewind(run->reply, before);
         if (stopped == ENGINE_FAILED)
             variables_reply_error(engine);
-        else if (stopped != ENGINE_GIVEN_UP)
+        else if (stopped != ENGINE_GIVEN_UP && !run->host->answers_stop)
             reply_stopped(engine, stopped);
     }
     engine->exit = NULL;

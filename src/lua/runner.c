@@ -106,6 +106,11 @@ static const char *why_cut_short(const struct caller *caller, const struct engin
 
 static void report_if_partial(const struct caller *caller, const struct engine_run *run) {
     const struct script_watch *watch = storages_script_watch(caller->outer->storages);
+    if (caller->unit != NULL && caller->unit->stop != UNIT_NOT_STOPPED) {
+        if (caller->unit->has_changed && watch->rolls_back != NULL)
+            watch->rolls_back(watch->driver, &caller->script);
+        return;
+    }
     const char *reason = why_cut_short(caller, run);
     if (reason != NULL && watch->left_partial != NULL)
         watch->left_partial(watch->driver, &caller->script, reason);
@@ -142,7 +147,10 @@ static struct run_result run_program(struct command_call *call,
                                      struct habit habit) {
     bool writes_nothing = (shebang->flags & SHEBANG_NO_WRITES) != 0;
     bool must_not_write = (call->command->flags & COMMAND_READONLY) != 0;
-    bool may_take_memory = (shebang->flags & SHEBANG_ALLOW_OOM) != 0;
+    const struct unit_progress *unit = storages_unit(call->storages);
+    /* Like a script, a transaction that has begun to write may finish. */
+    bool may_take_memory =
+        (shebang->flags & SHEBANG_ALLOW_OOM) != 0 || (unit->is_open && unit->has_changed);
     bool is_cluster = storages_settings(call->storages)->cluster_enabled != 0 && call->db == 0;
     if (is_cluster && (shebang->flags & SHEBANG_NO_CLUSTER) != 0) {
         reply_error(call->reply, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
@@ -210,9 +218,9 @@ static struct run_result run_program(struct command_call *call,
     runner->is_running = true;
     engine_run(runner->engine, &run);
     runner->is_running = false;
-    if (UNLIKELY(caller.exceeds_member))
+    if (UNLIKELY(caller.exceeds_member) && caller.unit == NULL)
         engine_reply_out_of_room(&caller.host, call->reply);
-    else if (UNLIKELY(caller.exceeds_maxmemory))
+    else if (UNLIKELY(caller.exceeds_maxmemory) && caller.unit == NULL)
         reply_error(call->reply, "OOM the script was stopped: its keys far exceed 'maxmemory'; "
                                  "what it wrote stays");
     else if (UNLIKELY(caller.is_incomplete) && run.outcome == ENGINE_DONE)

@@ -399,7 +399,7 @@
         "time. The default is about 5 seconds.")                                                   \
     DIRECTIVE(LUA_WRITE_BUDGET,                                                                    \
         "How much work a script may do after its first write. If it is stopped, its writes are "   \
-        "not rolled back. 0 means 12 times lua-budget, which is about 60 seconds by default.")     \
+        "rolled back. 0 means 12 times lua-budget, which is about 60 seconds by default.")         \
     DIRECTIVE(COMMAND_BUDGET,                                                                      \
         "How much work one command outside of scripts may do, in the units of lua-budget. A "      \
         "command that needs more fails and changes nothing. The default is about 60 seconds.")     \

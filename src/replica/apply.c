@@ -18,6 +18,7 @@
 #include "src/replica/state/request_record.h"
 #include "storages/core/command/restrictions.h"
 #include "storages/core/keyspace/loans.h"
+#include "storages/core/units/whole_unit.h"
 #include "storages/generic/intake.h"
 #include "storages/snapshot/view.h"
 
@@ -239,6 +240,10 @@ static bool fits_allowance(struct apply *apply, const struct command_record *rec
 static void apply_unit(struct apply *apply, const struct command_record *record) {
     struct replica *replica = apply->replica;
     if (UNLIKELY(apply->blocked_client != 0) && apply_skips_speculative(apply, record)) return;
+    if (UNLIKELY(apply->is_cut)) {
+        apply->admission = ADMISSION_DEFER;
+        return;
+    }
     struct batch_unit unit;
     const struct command *command = command_by_id(replica->config.registry, record->id);
     bool is_metered = needs_measuring(apply, record, command);
@@ -255,6 +260,9 @@ static void apply_unit(struct apply *apply, const struct command_record *record)
     }
     if (is_metered && !is_skipped)
         is_skipped = !deferral_confirm(replica, &unit, apply->admission, session, &reply);
+    if (!is_skipped &&
+        (command == NULL ? record->id == RECORD_EXEC : (command->flags & COMMAND_SCRIPTED) != 0))
+        is_skipped = !apply_begin_whole_unit(apply, record, session, &reply);
 
     if (record->flags & RECORD_GROUP) {
         if (!is_metered) unit = (struct batch_unit){.first = record};
@@ -362,6 +370,7 @@ static bool run_command(struct apply *apply, const struct command_record *record
     enum run_check refusal = run_begin(
         replica, RUN_APPLY, caller_of(apply, record, command, session), &request, reply, &call);
     if (UNLIKELY(refusal != RUN_ALLOWED)) {
+        if (apply->unit.is_open && !in_transaction) apply_end_whole_unit(apply, session, reply);
         apply_note_refusal(apply, refusal, record, &request, session);
         return true;
     }
@@ -382,6 +391,7 @@ static bool run_command(struct apply *apply, const struct command_record *record
     /* Run it. */
     struct reply_extent before = reply_extent(reply);
     uint64_t digest_before = storages_rolling_digest(replica->storages);
+    reply->lacked_memory = reply->lacked_budget = false;
     if (UNLIKELY(command->changes_catalog != NULL)) {
         request.silent = (record->flags & RECORD_SILENT) != 0;
         if (!catalog_run_command(replica, session, &request, &call)) session = NULL; /* It waits. */
@@ -394,6 +404,10 @@ static bool run_command(struct apply *apply, const struct command_record *record
     }
     if (script_asked_for_usage(replica))
         apply_review_script(apply, session, &request, reply, before.bytes);
+    if (apply->unit.is_open && in_transaction)
+        whole_unit_note_command(&call, digest_before);
+    else if (apply->unit.is_open)
+        apply_end_whole_unit(apply, session, reply);
     if (UNLIKELY(call.unblocks != UNBLOCK_NOT))
         reply_integer(reply, apply->remote == NULL &&
                                  replica_unblock(replica, call.unblocked_client, call.unblocks));

@@ -13,6 +13,7 @@
 
 #include "base/memory.h"
 #include "src/replica/node_internal.h"
+#include "src/replica/remote/listening.h"
 #include "src/replica/replay.h"
 
 enum { RETRY_ELECTIONS = 4, FETCH_BYTES = 1 << 20 };
@@ -49,6 +50,8 @@ static void fail(struct replica *replica, const char *source, const char *proble
     reload->retry_us = replica->now.now_us + RETRY_ELECTIONS * replica->config.raft.election_us;
     struct storages *partial = end_attempt(reload);
     if (partial != NULL) storages_take_garbage(replica->storages, partial);
+    replica_abandon_rollback(replica);
+    replica_resume_clients(replica);
     ask_leader(replica);
 }
 
@@ -57,7 +60,8 @@ static void begin_replay(struct replica *replica) {
     const struct skips *skips = &replica->halt.skips;
     for (uint32_t i = 0; i < skips->count; i++) {
         const struct skip *skip = &skips->at[i];
-        if (skip->is_done || skip->decided_index <= replica->applied_index)
+        if (skip->is_done || skip->kind == SKIP_STOPPED ||
+            skip->decided_index <= replica->applied_index)
             replay_skip(replica->reload->replay, skip);
     }
     replica->reload->phase = RELOAD_LOG;
@@ -156,7 +160,10 @@ void replica_reload_fetched(struct replica *replica, const struct journal_fetche
 
 static void finish(struct replica *replica) {
     struct reload *reload = replica->reload;
-    if (replay_digest(reload->replay) != replica_digest(replica)) {
+    bool is_equal = replica->rollback.phase == ROLLBACK_NONE
+                        ? replay_digest(reload->replay) == replica_digest(replica)
+                        : replay_digest_before_stop(reload->replay) == replica->rollback.digest;
+    if (!is_equal) {
         fail(replica, "the Raft log",
              "the state digest after the replay differs from the previous one");
         return;
@@ -165,8 +172,12 @@ static void finish(struct replica *replica) {
     reload->replay = NULL;
     (void)end_attempt(reload);
     replica->statistics.reloads++;
+    bool continues = replica_rolls_back(replica);
     replica_replace_state(replica, state);
     replica_note_unfit(replica);
+    if (!continues) return;
+    listening_continue_state(replica);
+    replica_resume_clients(replica);
 }
 
 /* An applied entry may not be on the disk yet: then the replay waits for it. */
@@ -184,11 +195,13 @@ static void continue_replay(struct replica *replica) {
 
 static bool is_wanted(const struct replica *replica) {
     return replica->is_unloaded && !replica->stopping && replica->reload->phase == RELOAD_IDLE &&
-           replica->receiver->phase < REPLICA_RECEIVE_UNLOADING;
+           replica->receiver->phase < REPLICA_RECEIVE_UNLOADING &&
+           replica->rollback.phase != ROLLBACK_WAITS;
 }
 
 bool replica_reload_tend(struct replica *replica) {
     if (replica->stopping) return false;
+    if (replica_tend_rollback(replica)) return true;
     if (LIKELY(!replica->is_unloaded))
         return UNLIKELY(replica->reload->has_stubs) && fetch_body(replica);
     enum reload_phase before = replica->reload->phase;

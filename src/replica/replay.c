@@ -52,7 +52,19 @@ struct apply_marker *replay_marker(struct replay *replay) {
 const char *replay_apply(struct replay *replay, const char *image) {
     if (replica_trouble(replay->replica) == NULL) replica_apply_entry(replay->replica, image);
     (void)storages_free_some(replay->replica->storages, UINT64_MAX);
+    if (replay_find_stop(replay) != NULL)
+        replica_fail(replay->replica, "entry %llu has a script or transaction that must be omitted",
+                     (unsigned long long)replay->replica->applied_index);
     return replica_trouble(replay->replica);
+}
+
+const struct skip *replay_find_stop(const struct replay *replay) {
+    const struct skips *skips = &replay->replica->halt.skips;
+    return replica_rolls_back(replay->replica) ? &skips->at[skips->count - 1] : NULL;
+}
+
+uint64_t replay_digest_before_stop(const struct replay *replay) {
+    return replay->replica->rollback.digest;
 }
 
 struct raft_position replay_position(const struct replay *replay) {

@@ -22,6 +22,11 @@ void replay_skip(struct replay *replay, const struct skip *skip);
 struct apply_marker *replay_marker(struct replay *replay);
 /* Applies the next entry. Returns NULL, or why the replay cannot continue (lent). */
 const char *replay_apply(struct replay *replay, const char *image) MUST_USE;
+/* NULL unless it has failed at a unit that a limit stops after a write. A new replay that is given
+ * this skip gets past that unit. Lent. */
+const struct skip *replay_find_stop(const struct replay *replay);
+/* The rolling digest before the last such unit that it has omitted. */
+uint64_t replay_digest_before_stop(const struct replay *replay);
 struct raft_position replay_position(const struct replay *replay);
 /* As replica_digest(). */
 uint64_t replay_digest(const struct replay *replay);

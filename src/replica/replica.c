@@ -280,7 +280,8 @@ void replica_check(const struct replica *replica) {
     if (replica->state != REPLICA_RUNNING) return;
     raft_check(replica->raft);
     CHECK(replica->applied_index <= raft_commit_index(replica->raft));
-    if (replica->is_unloaded) CHECK(raft_role(replica->raft) == RAFT_FOLLOWER);
+    if (replica->is_unloaded && !replica_rolls_back(replica))
+        CHECK(raft_role(replica->raft) == RAFT_FOLLOWER);
     if (replica->config.is_witness &&
         !INJECTED(replica->config.planted_witness, WITNESS_PLANTED_ACCEPTS_BATCH))
         CHECK(!replica->leading && !replica->is_unloaded && replica->halt.kind == HALT_NONE &&

@@ -321,9 +321,18 @@ static void on_partial(void *driver, const struct running_script *script, const 
     buffer_clear(&text);
 }
 
+static void on_rollback(void *driver, const struct running_script *script) {
+    struct server *server = driver;
+    if (server->replica != NULL && replica_state(server->replica) == REPLICA_RUNNING)
+        log_script(server, script,
+                   "was stopped by a limit after it had written. Its writes are rolled back");
+}
+
 void busy_configure(struct server *server, struct replica_config *config) {
-    config->script_watch = (struct script_watch){
-        .interrupt = on_interrupt, .left_partial = on_partial, .driver = server};
+    config->script_watch = (struct script_watch){.interrupt = on_interrupt,
+                                                 .left_partial = on_partial,
+                                                 .rolls_back = on_rollback,
+                                                 .driver = server};
     config->note_commit = on_commit;
     config->search.note_progress = on_query_progress;
 }

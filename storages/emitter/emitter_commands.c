@@ -9,6 +9,7 @@
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/core/subscribers/emitter_internal.h"
+#include "storages/core/units/whole_unit.h"
 
 static struct subscriber_id caller(const struct command_call *call) {
     return (struct subscriber_id){call->origin, call->client};
@@ -97,7 +98,6 @@ static enum read_odds publish_likely_reads(const struct command_trial *trial) {
 }
 
 static void run_publish(struct command_call *call) {
-    const struct publish_relay *relay = &call->storages->emitter->relay;
     const struct shard_state *shards = call->storages->shards;
     call->storages->meter.gate.has_published = true;
     call->storages->emitter->has_script_publisher |= call->in_script;
@@ -106,8 +106,7 @@ static void run_publish(struct command_call *call) {
             reply_error(call->reply, REPLY_SHARD_REMOVED);
             return;
         }
-        if (relay->published != NULL)
-            relay->published(relay->context, call->args[1], call->args[2]);
+        whole_unit_forward(call->storages, FORWARD_PUBLISH, call->args[1], call->args[2]);
     }
     reply_integer(call->reply,
                   (int64_t)emitter_publish(call->storages, call->args[1], call->args[2]));
@@ -118,10 +117,10 @@ static void run_publish(struct command_call *call) {
 }
 
 static void run_spublish(struct command_call *call) {
-    const struct emitter_tap *tap = &call->storages->emitter->tap;
     call->storages->meter.gate.has_published = true;
     call->storages->emitter->has_script_publisher |= call->in_script;
-    if (UNLIKELY(tap->sharded != NULL)) tap->sharded(tap->context, call->args[1], call->args[2]);
+    if (UNLIKELY(call->storages->shards != NULL))
+        whole_unit_forward(call->storages, FORWARD_SHARDED, call->args[1], call->args[2]);
     uint64_t count =
         emitter_publish_to(call->storages, TOPIC_SHARDED, call->args[1], call->args[2]);
     reply_integer(call->reply, (int64_t)count);

@@ -264,7 +264,7 @@ void twins_defragment(struct twins *twins) {
         (void)defragment_keys(twins_storages(twins, node), &twins->passes[node - 1], ELEMENTS);
 }
 
-void twins_run(struct twins *twins, uint64_t us) {
+static void run_both(struct twins *twins, uint64_t us) {
     report_memory(twins);
     twins_defragment(twins);
     for (int side = 0; side < TWINS; side++) {
@@ -281,6 +281,23 @@ void twins_run(struct twins *twins, uint64_t us) {
         for (uint32_t node = 1; node <= TWIN_NODES; node++)
             replica_turn_end(box->replicas[node], replica_box_moment(box, node));
         replica_box_run(box, us);
+    }
+}
+
+static bool is_unloaded(const struct twins *twins) {
+    bool is_any = false;
+    for (int i = 0; i < TWINS * TWIN_NODES; i++)
+        is_any |= replica_is_unloaded(twins->boxes[i / TWIN_NODES].replicas[1 + i % TWIN_NODES]);
+    return is_any;
+}
+
+/* A rollback waits for the open snapshot, which must not contain the stopped unit. */
+void twins_run(struct twins *twins, uint64_t us) {
+    run_both(twins, us);
+    for (int round = 0; is_unloaded(twins); round++) {
+        if (round == ROUNDS_MAX) fail("a rollback does not end");
+        (void)twins_continue_snapshot(twins, 1 << 20);
+        run_both(twins, ROUND_US);
     }
     for (int i = 0; i < TWIN_CLIENTS; i++)
         compare_replies(twins, i);

@@ -76,7 +76,8 @@ uint64_t twins_surplus_bytes(struct twins *twins);
 /* The bytes that are really allocated for the keys and values of a node of the first cluster. */
 uint64_t twins_data_bytes(struct twins *twins, uint32_t node);
 
-/* Lets virtual time pass, then compares the replies and the rolling digests. */
+/* Lets virtual time pass, and any rollback end. Then compares the replies and the rolling digests.
+ */
 void twins_run(struct twins *twins, uint64_t us);
 /* Runs until only blocked clients are waiting for replies. False if it stopped earlier, because
  * clients wait while CLIENT PAUSE is in force or a cache has a surplus. */

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/replica/state/availability.h"
+#include "src/replica/state/replica_internal.h"
 #include "storages/core/keyspace/waiters.h"
 #include "tests/simulator/memory/memory.h"
 #include "tests/simulator/shards/coordinator.h"
@@ -420,7 +421,8 @@ static void check_waiters(struct world *world, const struct node *node) {
 static void check_digest(struct world *world, struct node *node) {
     struct checks *checks = world->checks;
     uint64_t applied = replica_applied_index(node->replica);
-    if (node->is_witness) return;
+    /* The state with a part of a stopped unit is never used. */
+    if (node->is_witness || node->replica->rollback.phase != ROLLBACK_NONE) return;
     if (applied != node->checked_applied) check_waiters(world, node);
     node->checked_applied = applied;
     uint64_t now_ms = (uint64_t)storages_now_ms(replica_storages(node->replica));

@@ -695,6 +695,27 @@ static void write_function(struct world *world, struct buffer *out, uint32_t key
     buffer_clear(&text);
 }
 
+/* In one seed of four, once stopped scripts are taken back. */
+static bool may_stop_script(struct world *world) {
+    struct replica *replica = world->nodes[1].replica;
+    return random_mix(world->options->seed ^ 0x526f) % 4 == 0 && !world->healed &&
+           replica != NULL && storages_level(replica_storages(replica)) >= LEVEL_OF_WHOLE_UNITS &&
+           world_chance(world, 60);
+}
+
+/* Whatever remained of it would fail the checkers of the keys and of the channels. A script is
+ * refused for a while after it was stopped, so there are several. */
+static void write_stopped_script(struct buffer *out, uint32_t key) {
+    char text[256];
+    int size = snprintf(text, sizeof(text),
+                        "redis.call('set', KEYS[1], %u) redis.pcall('flushall') "
+                        "for i = 0, 1 do redis.pcall('publish', 'e' .. i, 'stopped') end "
+                        "return ('x'):rep(2e9)",
+                        key);
+    buffer_append_format(out, "*4\r\n$4\r\nEVAL\r\n$%d\r\n%s\r\n$1\r\n1\r\n$2\r\nn%u\r\n", size,
+                         text, key);
+}
+
 /* In one seed of three. Each change of the setting replaces the Lua engine on every node. */
 static bool switches_compatibility(const struct world *world) {
     return random_mix(world->options->seed ^ 0x436f) % 3 == 0;
@@ -708,6 +729,11 @@ static void make_noise(struct world *world, struct client *client, struct buffer
     if (evicting_is_wanted(world)) {
         snprintf(words, sizeof(words), "n%u", key);
         evicting_ask(world, bytes_of_text(words), out);
+        expect(client, WAITING_NOISE, 0);
+        return;
+    }
+    if (may_stop_script(world)) {
+        write_stopped_script(out, key);
         expect(client, WAITING_NOISE, 0);
         return;
     }
@@ -1475,6 +1501,8 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
                dialogue_certainly_not(value) || value->type == REPLY_BULK ||
                value->type == REPLY_INTEGER || is_refused_for_level(value) ||
                dialogue_is_error(value, "ERR 'raft") || dialogue_is_unconfirmed(value) ||
+               dialogue_is_error(value, "ERR the script was stopped") ||
+               dialogue_is_error(value, "ERR this script was recently stopped") ||
                dialogue_is_error(value, "ERR Function not found") ||
                dialogue_is_error(value, "INCOMPLETE the change was made, but the shard at");
         break;

@@ -142,6 +142,7 @@ static void add_statistics(struct world *world, struct node *node) {
     figures->snapshots_received += statistics->snapshots_received;
     figures->snapshots_installed += statistics->snapshots_installed;
     figures->reloads += statistics->reloads;
+    figures->rollbacks += statistics->rollbacks;
     figures->snapshot_parts_sent += statistics->snapshot_parts_sent;
     figures->snapshot_parts_resumed += statistics->snapshot_parts_resumed;
     figures->log_cuts += statistics->log_cuts;

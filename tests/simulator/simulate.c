@@ -263,6 +263,7 @@ static uint64_t report(const struct options *options, const struct totals *total
                          strcmp(rows[i].name, "snapshots_kept") == 0 ||
                          strcmp(rows[i].name, "member_events") == 0 ||
                          strcmp(rows[i].name, "script_uses_proposed") == 0 ||
+                         strcmp(rows[i].name, "rollbacks") == 0 ||
                          strcmp(rows[i].name, "forgets_refuted") == 0 ||
                          strcmp(rows[i].name, "homes_inherited") == 0 ||
                          strcmp(rows[i].name, "votes_lost_together") == 0;

@@ -123,6 +123,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(snapshots_received)                                                                          \
     X(snapshots_installed)                                                                         \
     X(reloads)                                                                                     \
+    X(rollbacks)                                                                                   \
     X(snapshot_parts_sent)                                                                         \
     X(snapshot_parts_resumed)                                                                      \
     X(log_cuts)                                                                                    \

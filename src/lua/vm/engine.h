@@ -42,7 +42,8 @@ struct engine_host {
     /* Called after every few milliseconds of work, or NULL. True ends the run with ENGINE_KILLED.
      */
     bool (*interrupt)(struct engine_host *host);
-    bool gives_up; /* out, by call(): the run ends there, without a reply */
+    bool gives_up;     /* out, by call(): the run ends there, without a reply */
+    bool answers_stop; /* a limit ends the run without a reply too */
     /* The rest has an effect from LEVEL_OF_LIMITS on. */
     uint64_t budget_left; /* in, for call() */
     uint64_t work;        /* out, by call() and check(): units beyond the arguments and the reply */
@@ -125,7 +126,7 @@ struct engine_run {
     uint64_t spent;           /* of both budgets */
     uint32_t repeated_errors; /* among its reply: those that commands had answered */
     uint64_t reply_bytes;     /* about */
-    bool lacked_room;         /* the program, or the making of its reply */
+    enum engine_outcome stop; /* of the program or of the making of its reply; 0: none */
 };
 void engine_run(struct engine *engine, struct engine_run *run);
 /* The error of a run that ends with ENGINE_ROOM. */

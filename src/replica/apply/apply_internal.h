@@ -31,6 +31,15 @@ static inline bool transaction_owes_reply(const struct apply_transaction *transa
     return transaction->unowed_records > 0 && transaction->left >= transaction->unowed_records;
 }
 
+/* A script or transaction, from LEVEL_OF_WHOLE_UNITS on (whole_units.c). */
+struct apply_whole_unit {
+    bool is_open, is_transaction;
+    uint32_t ordinal;
+    struct bytes records; /* the entry's body, from its first record on */
+    uint64_t digest;      /* the rolling digest before it */
+    size_t reply_mark, events_mark, undos_mark, counts_mark;
+};
+
 struct ahead;
 struct apply_remote;
 struct batch_unit;
@@ -46,6 +55,7 @@ struct apply {
     int64_t growth_before; /* the meter's then */
     bool has_allowance;
     bool has_skips; /* the log has a decision to skip a command of this entry */
+    bool is_cut;    /* a unit was stopped after a write, so the rest of the batch is deferred */
 
     /* remote.c */
     struct apply_remote *remote; /* NULL unless the batch is a remote origin's */
@@ -69,6 +79,7 @@ struct apply {
     uint64_t began_ns;  /* the time at which the last command ended, or 0 if other work followed */
     uint64_t name_case; /* how the client spelled the command, or EXEC */
     bool is_tracked;    /* its reads are noted for client-side caching */
+    struct apply_whole_unit unit;
     struct apply_transaction transaction;
 };
 
@@ -116,6 +127,8 @@ void apply_remote_repeat_unit(struct apply *apply);
 void apply_remote_cut_reply(struct apply *apply);
 /* The pop whose reply is next has made a loan with this note. */
 void apply_remote_keep_loan(struct apply *apply, struct bytes note);
+/* For a unit whose reply is replaced by an error. */
+void apply_remote_rewind_reply(struct apply *apply, struct reply *reply);
 /* Changes `undo`. */
 void apply_remote_keep_undo(struct apply *apply, uint8_t db, struct buffer *undo);
 
@@ -199,11 +212,18 @@ void transaction_end_reply(struct apply *apply, struct transaction_reply *part);
 /* After the last record: serves blocked clients, ends the reply and releases the session. */
 void transaction_end(struct apply *apply);
 
+/* --- whole_units.c ---------------------------------------------------------------------------- */
+/* Call before a script or transaction. Returns false, with an error reply, if it must not run. */
+bool apply_begin_whole_unit(struct apply *apply, const struct command_record *record,
+                            struct session *session, struct reply *reply) MUST_USE;
+/* Call after it if apply->unit.is_open, before anything is delivered. Takes back a stopped unit. */
+void apply_end_whole_unit(struct apply *apply, struct session *session, struct reply *reply);
+
 /* --- owed_reads.c ----------------------------------------------------------------------------- */
 
-/* For a transaction with `count` records before its last write. It may skip the transaction, with
- * an error reply. */
-void owed_reads_begin(struct apply *apply, const struct command_record *exec, uint32_t count);
+/* For a transaction with reads before a write, or with pops. It may skip the transaction, with an
+ * error reply. */
+void owed_reads_begin(struct apply *apply, const struct batch_unit *unit);
 /* Call on every node before each command of a transaction. False after an error reply. */
 bool owed_reads_admit(struct apply *apply, const struct command_record *record,
                       const struct command *command) MUST_USE;

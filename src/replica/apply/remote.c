@@ -9,6 +9,7 @@
 #include "src/replica/session/client_memory.h"
 #include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/waiters.h"
+#include "storages/core/units/whole_unit.h"
 
 struct apply_remote {
     struct reply_guard guard; /* first: the guard is cast to this struct */
@@ -19,6 +20,7 @@ struct apply_remote {
     uint64_t client;
     size_t reply_bytes_left;
     bool is_too_large;
+    bool was_too_large; /* when the current unit began */
     /* When the current unit began: its delivery_room() or 0, and the gate's gateway_bytes. */
     uint64_t room, charged_bytes;
     bool has_returned;
@@ -108,6 +110,13 @@ void apply_remote_repeat_unit(struct apply *apply) {
 
 void apply_remote_cut_reply(struct apply *apply) {
     add_reply(apply, RESULT_PART);
+    storages_unit(apply->replica->storages)->has_messages = true;
+}
+
+void apply_remote_rewind_reply(struct apply *apply, struct reply *reply) {
+    apply->remote->is_too_large = apply->remote->was_too_large;
+    reply->out = apply_remote_reply(apply, reply->protocol).out;
+    reply->overflowed = false;
 }
 
 void apply_remote_keep_undo(struct apply *apply, uint8_t db, struct buffer *undo) {
@@ -140,6 +149,7 @@ static struct unit_return check_unit(struct apply *apply, const struct remote_un
     const struct apply_remote *remote = apply->remote;
     const struct replica *replica = apply->replica;
     struct unit_return returned = {.reason = RETURN_UNSUPPORTED};
+    if (UNLIKELY(apply->is_cut)) return (struct unit_return){.reason = RETURN_BEHIND};
     if (remote->has_returned && remote->returned_client == unit->first.client &&
         !INJECTED(replica->config.shards.planted_gateway, GATEWAY_PLANTED_RUN_BEHIND_RETURNED))
         return (struct unit_return){.reason = RETURN_BEHIND};
@@ -191,7 +201,8 @@ static enum return_reason run_unit(struct apply *apply, struct ahead *ahead,
         return RETURN_NO_MEMORY;
     }
     if (LIKELY(!gate->has_withheld) || !gate->logged.has_new_gateways || gate->has_published ||
-        replica->statistics.commands_changing != changes || !has_only_keyed_commands(replica, unit))
+        apply->is_cut || replica->statistics.commands_changing != changes ||
+        !has_only_keyed_commands(replica, unit))
         return RETURN_NONE;
     buffer_clear(&replica->remote->reply);
     return RETURN_NO_ROOM;
@@ -209,6 +220,7 @@ static void apply_unit_of(struct apply *apply, struct ahead *ahead, const struct
         remote->reply_bytes_left = results_client_limit(apply->replica);
         remote->is_too_large = false;
     }
+    remote->was_too_large = remote->is_too_large;
     remote->charged_bytes = apply->meter->gate.gateway_bytes;
     if (meter_limits_deliveries(apply->meter))
         remote->room = delivery_room(apply->meter, apply->header.origin);

@@ -10,6 +10,7 @@
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/session/tracking.h"
 #include "src/replica/state/request_record.h"
+#include "storages/core/units/whole_unit.h"
 
 bool transaction_refuses_slots(struct apply *apply, const struct command_record *exec,
                                struct session *session, struct reply *reply) {
@@ -29,7 +30,7 @@ void transaction_begin(struct apply *apply, const struct batch_unit *unit, struc
                                               .is_guarded = is_guarded,
                                               .waits_for_guard = is_guarded && !is_skipped,
                                               .is_skipped = is_skipped};
-    if (unit->owed_records > 0 && !is_skipped) owed_reads_begin(apply, exec, unit->owed_records);
+    if ((unit->owed_records > 0 || unit->pops_late) && !is_skipped) owed_reads_begin(apply, unit);
     if (!is_guarded && !transaction->is_skipped) reply_array(&transaction->reply, exec->count);
     if (session == NULL) return;
     /* Its subscriptions were planned when it was parsed. */
@@ -104,6 +105,7 @@ const struct command *transaction_take(struct apply *apply, const struct command
     struct apply_transaction *transaction = &apply->transaction;
     transaction->left--;
     transaction->has_own |= record->id == RECORD_OWN && transaction->is_guarded;
+    transaction->is_skipped |= storages_unit(apply->replica->storages)->stop != UNIT_NOT_STOPPED;
     if (record->id == RECORD_CANCELLED || transaction->is_skipped) return NULL;
     switch (record->id) {
     case RECORD_GUARD:
@@ -185,6 +187,7 @@ static void observe_exec(struct apply *apply) {
 void transaction_end(struct apply *apply) {
     struct replica *replica = apply->replica;
     struct apply_transaction *transaction = &apply->transaction;
+    if (apply->unit.is_open) apply_end_whole_unit(apply, transaction->session, &transaction->reply);
     storages_unit_end(replica->storages);
     apply_deliver(apply);
     replica_mark_running(replica, 0);

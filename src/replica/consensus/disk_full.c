@@ -58,12 +58,13 @@ void replica_note_unfit(struct replica *replica) {
     bool lacks_space = has_no_room || is_full || replica->disk_space.budget.is_cramped;
     bool is_damaged =
         replica->unreadable_index > 0 || replica->witness->fetch.wanted_generation != 0;
-    uint32_t unfit = replica->config.raft.unfit | (lacks_space ? RAFT_UNFIT_FULL : 0) |
-                     (has_no_room ? RAFT_UNFIT_NO_ROOM : 0) |
-                     (replica->is_unloaded ? RAFT_UNFIT_UNLOADED : 0) |
-                     (replica_halt_needs_snapshot(replica) ? RAFT_UNFIT_HALTED : 0) |
-                     (replica_outage(replica) == OUTAGE_OWN_DISK ? RAFT_UNFIT_STALLED : 0) |
-                     (is_damaged ? RAFT_UNFIT_DAMAGED : 0);
+    uint32_t unfit =
+        replica->config.raft.unfit | (lacks_space ? RAFT_UNFIT_FULL : 0) |
+        (has_no_room ? RAFT_UNFIT_NO_ROOM : 0) |
+        (replica->is_unloaded && !replica_rolls_back(replica) ? RAFT_UNFIT_UNLOADED : 0) |
+        (replica_halt_needs_snapshot(replica) ? RAFT_UNFIT_HALTED : 0) |
+        (replica_outage(replica) == OUTAGE_OWN_DISK ? RAFT_UNFIT_STALLED : 0) |
+        (is_damaged ? RAFT_UNFIT_DAMAGED : 0);
     if (unfit != replica->disk_full->unfit_told) {
         replica->disk_full->unfit_told = unfit;
         struct raft_event event = {.type = RAFT_EVENT_UNFIT, .unfit = unfit};

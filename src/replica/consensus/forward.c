@@ -61,6 +61,7 @@ bool replica_can_seal(const struct replica *replica) {
     if (UNLIKELY(storages_pause(replica->storages)->count != replica->pause_seen) &&
         replica->proposer.inflight_count > 0)
         return false;
+    if (UNLIKELY(replica->is_unloaded) && replica_rolls_back(replica)) return false;
     return !replica->stopping && !replica->proposer.has_dropped &&
            replica->proposer.inflight_count < replica->config.inflight_batches_max &&
            replica_obstacle(replica) == OBSTACLE_NONE &&

@@ -12,7 +12,7 @@ static void send_skips(struct replica *replica, const struct raft_message *appen
     for (uint32_t i = 0; i < skips->count; i++) {
         const struct skip *skip = &skips->at[i];
         uint64_t index = skip->position.index;
-        if (!skip_omits_command(skip) || index < first || index >= end) continue;
+        if (!skip_precedes_entry(skip) || index < first || index >= end) continue;
         if (packet == NULL) packet = packet_create(append->to, append->bulk, PACKET_SKIPS);
         skip_write(skip, &packet->head);
     }

@@ -34,7 +34,8 @@ static void deliver(void *replica, const struct letter *letter) {
 }
 
 void events_deliver(struct replica *replica, const struct letter *event) {
-    if (replica->is_unloaded) { /* It has no subscriptions while it reloads. */
+    if (replica->is_unloaded &&
+        !replica_rolls_back(replica)) { /* It has no subscriptions while it reloads. */
         events_end_subscribers(replica);
         return;
     }
@@ -44,7 +45,8 @@ void events_deliver(struct replica *replica, const struct letter *event) {
 }
 
 void events_end_subscribers(struct replica *replica) {
-    if (!replica->is_unloaded && !events_are_enabled(replica)) return;
+    if ((!replica->is_unloaded || replica_rolls_back(replica)) && !events_are_enabled(replica))
+        return;
     for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
         struct session *session = table_at(replica->sessions, i);
         if (session->is_standalone && events_are_subscribed(session))

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "src/replica/halt/halt_internal.h"
 #include "storages/core/effects/effects.h"
+#include "storages/core/units/whole_unit.h"
 
 enum {
     WRITE_RETRY_US = 1000 * 1000,
@@ -13,6 +14,7 @@ enum {
     APPLY_RETRY_DOUBLINGS_MAX = 6,
     FILE_SIZE_MAX = 1 << 20,
     DECISIONS_KEPT = 16, /* also after the log has been compacted: for INFO, and to count skips */
+    STOPS_KEPT = 256,    /* for peers that catch up, after a snapshot has covered them */
 };
 
 /* --- the file -------------------------------------------------------------------------------- */
@@ -79,9 +81,13 @@ static void finish_loading(struct replica *replica, const struct disk_completion
 static void prune(struct replica *replica) {
     struct skips *skips = &replica->halt.skips;
     uint64_t start = journal_start(replica->journal).index;
+    for (uint32_t i = skips->count, stops = 0; i-- > 0;) {
+        if (skips->at[i].kind != SKIP_STOPPED) continue;
+        uint64_t covered = ++stops > STOPS_KEPT ? replica->snapshots.position.index : start;
+        if (skips->at[i].position.index <= covered) skips_remove(skips, i);
+    }
     for (uint32_t i = 0; i + DECISIONS_KEPT < skips->count;) {
-        bool is_compacted =
-            skips->at[i].kind != SKIP_PROMISE && skips->at[i].decided_index <= start;
+        bool is_compacted = skips->at[i].kind < SKIP_PROMISE && skips->at[i].decided_index <= start;
         if (is_compacted)
             skips_remove(skips, i);
         else
@@ -184,7 +190,7 @@ bool replica_state_is_settled(const struct replica *replica) {
     const struct skips *skips = &replica->halt.skips;
     for (uint32_t i = 0; i < skips->count; i++)
         if (is_between(replica, &skips->at[i])) return false;
-    return true;
+    return !replica_rolls_back(replica);
 }
 
 /* Between a command and its skip, a state is correct only if this process has omitted the command,
@@ -270,6 +276,7 @@ bool replica_may_apply(struct replica *replica, const char *image) {
     struct halt *halt = &replica->halt;
     if (LIKELY(halt->skips.count == 0 && !halt->has_crashes)) return true;
     if (replica->config.is_witness) return may_scan(replica, image);
+    if (replica_rolls_back(replica)) return false;
     halt_if_diverged(replica);
     if (halt->kind == HALT_NONE) halt_if_crashed(replica, image);
     bool is_decided = skips_last_decision(&halt->skips, entry_index(image)) != 0;
@@ -314,6 +321,10 @@ bool replica_may_replay(struct replica *replica, const char *image) {
 void replica_learn_decision(struct replica *replica, const struct skip *decision) {
     struct halt *halt = &replica->halt;
     uint64_t index = decision->position.index;
+    if (decision->kind == SKIP_STOPPED) {
+        halt->is_dirty |= skips_add(&halt->skips, decision);
+        return;
+    }
     if (decision->decided_index <= replica->applied_index) return;
     if (!skips_add(&halt->skips, decision)) return;
     halt->is_dirty = true;
@@ -355,6 +366,10 @@ void replica_apply_decision(struct replica *replica, const char *image) {
                      (unsigned long long)entry_index(image));
         return;
     }
+    if (decision.kind == SKIP_STOPPED)
+        stopped_units_note_outage(
+            storages_stopped_units(replica->storages), decision.position.index,
+            load_u64(entry_body(image).data + SKIP_SIZE), storages_now_ms(replica->storages));
     if (skip_omits_command(&decision)) replica_snapshots_want(replica);
     /* A node that has applied the command may have sent its effects to a Redis replica. */
     if (decision.kind == SKIP_FORCED)

@@ -267,6 +267,7 @@ static bool find_open_decision(const struct replica *replica, struct skip *decis
     for (uint64_t index = known + 1; index <= last; index++) {
         struct entry entry;
         if (raft_entry_at(replica->raft, index, &entry) && skip_of_entry(entry.image, decision) &&
+            decision->kind != SKIP_STOPPED &&
             decision->position.index == replica->halt.position.index)
             return true;
     }
@@ -400,7 +401,7 @@ enum error replica_receive_skips(struct replica *replica, struct bytes body) {
     struct skips received = {0};
     enum error error = skips_read(body, replica_halt_key(replica), &received);
     for (uint32_t i = 0; i < received.count; i++)
-        if (skip_omits_command(&received.at[i])) replica_learn_decision(replica, &received.at[i]);
+        if (skip_precedes_entry(&received.at[i])) replica_learn_decision(replica, &received.at[i]);
     skips_clear(&received);
     return error;
 }

@@ -39,7 +39,7 @@ void memory_control_assess(struct memory_control *control, struct replica *repli
 
 /* A new leader first applies the entries of earlier terms, which may raise maxmemory. */
 static bool leads(struct replica *replica) {
-    if (!replica_serves(replica)) return false;
+    if (!replica_serves(replica) || replica_rolls_back(replica)) return false;
     const struct raft *raft = replica_raft(replica);
     return raft_role(raft) == RAFT_LEADER &&
            raft_term_at(raft, replica_applied_index(replica)) == raft_term(raft);

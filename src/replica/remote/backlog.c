@@ -123,6 +123,10 @@ void backlog_add_event(struct replica *replica, struct bytes channel, struct byt
     if (backlog != NULL && !add(replica, &backlog->events, channel, text)) drop(&backlog->events);
 }
 
+void backlog_truncate_events(struct replica *replica, size_t size) {
+    if (size < backlog_events(replica).size) replica->taps.backlog->events.messages.size = size;
+}
+
 /* The subscribers of the slots that arrived first are the most likely to be here already. Each pass
  * halves the age that is kept. */
 static void make_room(const struct replica *replica, struct backlog *backlog) {

@@ -93,6 +93,11 @@ void listening_begin_state(struct replica *replica) {
     listening_update_taps(replica);
 }
 
+void listening_continue_state(struct replica *replica) {
+    replica->taps.is_state_new = false;
+    listening_update_taps(replica);
+}
+
 /* --- requests --------------------------------------------------------------------------------- */
 
 /* Of sharded messages, only those of the channel in `letter` are added. */

@@ -52,6 +52,8 @@ void listening_keep_change(struct replica *replica, const struct letter *letter)
 void listening_update_taps(struct replica *replica);
 /* Before the first entry is applied to storages that have replaced others. */
 void listening_begin_state(struct replica *replica);
+/* In place of that after a rollback, which has left out no message. */
+void listening_continue_state(struct replica *replica);
 
 /* --- backlog.c -------------------------------------------------------------------------------- */
 
@@ -66,6 +68,8 @@ void backlog_add_message(struct replica *replica, struct bytes channel, struct b
 /* These return pairs of a sized channel and a sized text, which are lent until the backlog changes.
  * The events since the shard took its first slot; empty if that is too long ago. */
 struct bytes backlog_events(const struct replica *replica);
+/* Shortens them to a size that they have had. */
+void backlog_truncate_events(struct replica *replica, size_t size);
 /* The sharded messages of a slot since it arrived with this epoch. False if any may be missing. */
 bool backlog_messages(const struct replica *replica, uint16_t slot, uint32_t epoch,
                       struct bytes *messages) MUST_USE;

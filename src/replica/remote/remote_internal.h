@@ -20,6 +20,8 @@ struct remote_origin {
     size_t sent_bytes;       /* of the blocks, from `start` on */
     size_t owed_bytes;       /* of the blocks, at most so many belong to deliveries */
     uint64_t unlogged_bytes; /* acknowledged, and still kept by the followers */
+    uint64_t unit;           /* remote.units when the last result was added */
+    size_t unit_bytes;       /* of the results of that unit */
 
     /* The rest is the leader's, and is reset in each term. */
     uint64_t term;
@@ -57,6 +59,7 @@ struct remote {
     uint64_t large_sent_us;                          /* of the last large message; or 0 */
     struct replica_packet *loopback, *loopback_last; /* from this node to itself */
     struct buffer reply;                             /* of the unit that is being applied */
+    uint64_t units;                                  /* counts the calls of results_begin_unit() */
 };
 
 /* --- transport.c ------------------------------------------------------------------------------ */
@@ -107,6 +110,9 @@ bool results_are_kept(const struct remote_origin *origin);
 bool results_have_unsent(const struct remote_origin *origin);
 void results_rewind(struct remote_origin *origin);
 void results_forget(struct replica *replica, uint64_t id);
+/* Before a script or transaction; and after it, to remove the results that it has added. */
+void results_begin_unit(struct replica *replica);
+void results_take_back_unit(struct replica *replica);
 /* The replicated state was replaced. */
 void results_forget_all(struct replica *replica);
 

@@ -209,11 +209,18 @@ static bool begin_result(struct replica *replica, struct remote_origin *origin, 
     return true;
 }
 
+static void store_block_size(struct remote_origin *origin) {
+    store_u32(origin->blocks.data + origin->last + sizeof(uint64_t),
+              (uint32_t)(origin->blocks.size - origin->last - RESULT_BLOCK_HEAD));
+}
+
 static void end_result(struct replica *replica, struct remote_origin *origin, size_t mark,
                        bool is_delivery) {
     struct buffer *blocks = &origin->blocks;
-    store_u32(blocks->data + origin->last + sizeof(uint64_t),
-              (uint32_t)(blocks->size - origin->last - RESULT_BLOCK_HEAD));
+    store_block_size(origin);
+    if (origin->unit != replica->remote->units) origin->unit_bytes = 0;
+    origin->unit = replica->remote->units;
+    origin->unit_bytes += blocks->size - mark;
     replica->remote_bytes += blocks->size - mark;
     if (is_delivery) set_owed(replica->remote, origin, origin->owed_bytes + blocks->size - mark);
     uint64_t limit = limit_of(replica) / 2 * 3 + replica->remote->owed_bytes;
@@ -242,6 +249,25 @@ void results_add_letter(struct replica *replica, uint64_t id, const struct lette
     letter_put(letter, &origin->blocks);
     result_end(&origin->blocks, mark);
     end_result(replica, origin, mark, is_answer && meter->gate.gateway_bytes > 0);
+}
+
+void results_begin_unit(struct replica *replica) {
+    if (replica->remote != NULL) replica->remote->units++;
+}
+
+/* A block is sent only after its entry. */
+void results_take_back_unit(struct replica *replica) {
+    struct remote *remote = replica->remote;
+    for (uint32_t i = 0; remote != NULL && i < remote->origin_count; i++) {
+        struct remote_origin *origin = remote->origins[i];
+        if (origin->unit != remote->units || origin->unit_bytes == 0 || !results_are_kept(origin))
+            continue;
+        origin->blocks.size -= origin->unit_bytes;
+        replica->remote_bytes -= origin->unit_bytes;
+        origin->unit_bytes = 0;
+        store_block_size(origin);
+        set_owed(remote, origin, smaller(origin->owed_bytes, kept_bytes(origin)));
+    }
 }
 
 /* --- congestion ------------------------------------------------------------------------------- */

@@ -63,6 +63,7 @@ enum unit_admission deferral_admit(struct replica *replica, struct batch_unit *u
         const struct command *command = command_of(replica, &record);
         add_record(unit, &demands, &record, command);
         if (command == NULL) continue;
+        unit->pops_late |= i > 0 && command_delivers(command);
         if (has_read && (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0) {
             unit->owed_records = i;
             demands.of_gate.delivers = true;

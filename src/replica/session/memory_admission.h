@@ -15,6 +15,7 @@ struct batch_unit {
     uint32_t ordinal;
     /* Out, by deferral_admit(): */
     bool needs_forecast, subscribes, appends;
+    bool pops_late; /* a transaction has a pop that is not its first command */
     /* Of a transaction with a read before a write: its records before the last write. Otherwise 0.
      */
     uint32_t owed_records;

@@ -4,7 +4,8 @@
 
 #include "src/replica/session/session_internal.h"
 
-/* For a node that is loading, halted, removed, sidelined or a witness. Never waits. */
+/* For a node that is loading, halted, removed, sidelined or a witness. It waits only for a
+ * rollback. */
 struct verdict check_unavailable_node(struct replica *replica, const struct command *command);
 
 static inline struct verdict check_node_state(struct replica *replica,

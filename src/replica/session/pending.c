@@ -217,6 +217,7 @@ static bool answer_first(struct replica *replica, struct session *session, bool 
 }
 
 void session_pump(struct replica *replica, struct session *session) {
+    if (UNLIKELY(replica->is_unloaded) && replica_rolls_back(replica)) return;
     while (!session->closed && may_answer_first(session) && answer_first(replica, session, false)) {
     }
 }

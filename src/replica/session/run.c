@@ -9,8 +9,10 @@ bool run_refuses_unloaded(struct replica *replica, const struct command *command
                           struct reply *reply) {
     if (command->waits) return false;
     struct verdict verdict = check_unavailable_node(replica, command);
-    if (verdict.kind == VERDICT_REFUSE) reply_error(reply, verdict.text);
-    return verdict.kind == VERDICT_REFUSE;
+    if (verdict.kind == VERDICT_WAIT)
+        verdict.text = "LOADING Hamok is rolling back a script or transaction";
+    if (verdict.kind != VERDICT_RUN) reply_error(reply, verdict.text);
+    return verdict.kind != VERDICT_RUN;
 }
 
 bool run_refuses_module(const struct replica *replica, const struct command *command,

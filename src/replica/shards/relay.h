@@ -8,6 +8,10 @@ void relay_published(void *context, struct bytes channel, struct bytes text);
 /* Directly after that, if its reply is at `mark` in the session's output. The output from there on
  * is withheld until the receivers in other shards have been added to it. */
 void relay_await_count(struct replica *replica, struct session *session, size_t mark);
+/* A unit passes its `messages` on only at its end, and none if it is stopped. Call this then, if it
+ * has added to session->awaited_counts, which had the size `from`. */
+void relay_number_counts(struct replica *replica, struct session *session, size_t from,
+                         uint64_t messages);
 
 /* MESSAGE_RELAY or MESSAGE_RELAYED from a known shard; false if it is malformed. Requires
  * shards_are_led(). */

@@ -6,6 +6,7 @@
 #include "base/number.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/shards/relay_internal.h"
+#include "storages/core/units/whole_unit.h"
 
 /* --- runs ------------------------------------------------------------------------------------- */
 
@@ -76,13 +77,29 @@ bool relay_counts_merge(struct buffer *runs, struct bytes received) {
 /* --- replies ---------------------------------------------------------------------------------- */
 
 void relay_await_count(struct replica *replica, struct session *session, size_t mark) {
-    struct shard_relay *relay = replica->shard_relay;
-    if (relay == NULL || relay->last_serial == 0 || mark >= session->output.size ||
+    if (storages_shards(replica->storages) == NULL || mark >= session->output.size ||
         session->output.data[mark] != ':')
         return;
-    if (session->awaited_counts.size == 0) buffer_append_u64(&relay->waiting, session->id);
-    struct awaited_count awaited = {session_output_start(session) + mark, relay->last_serial};
+    const struct unit_progress *unit = storages_unit(replica->storages);
+    size_t from = session->awaited_counts.size;
+    struct awaited_count awaited = {session_output_start(session) + mark,
+                                    unit->is_open ? unit->publishes : 1};
     buffer_append(&session->awaited_counts, &awaited, sizeof(awaited));
+    if (!unit->is_open) relay_number_counts(replica, session, from, 1);
+}
+
+void relay_number_counts(struct replica *replica, struct session *session, size_t from,
+                         uint64_t messages) {
+    struct shard_relay *relay = replica->shard_relay;
+    struct buffer *counts = &session->awaited_counts;
+    if (relay == NULL || relay->last_serial == 0 || messages == 0) {
+        counts->size = from;
+        return;
+    }
+    if (from == 0) buffer_append_u64(&relay->waiting, session->id);
+    struct awaited_count *awaited = (void *)counts->data;
+    for (size_t i = from / sizeof(*awaited); i < counts->size / sizeof(*awaited); i++)
+        awaited[i].serial += relay->last_serial - messages;
 }
 
 static uint64_t receivers_elsewhere(const struct replica *replica, uint64_t serial) {

@@ -183,6 +183,18 @@ void replica_unload_entries(struct replica *replica);
  * core, whose applied index must be the state's. */
 void replica_replace_state(struct replica *replica, struct applied_state state);
 
+/* --- rollback.c ------------------------------------------------------------------------------- */
+/* In the apply: the state holds a part of a unit. `digest` is the rolling digest before that. */
+void replica_begin_rollback(struct replica *replica, uint64_t digest);
+/* The same for a unit that was omitted, so that a reload can be compared with the first run. */
+void replica_note_omitted(struct replica *replica, uint64_t digest);
+/* Returns true if it has freed the data. */
+bool replica_tend_rollback(struct replica *replica);
+/* The node will get its state in another way, and no longer leads. */
+void replica_abandon_rollback(struct replica *replica);
+/* After the rollback: runs the commands that have waited in the reply queues. */
+void replica_resume_clients(struct replica *replica);
+
 /* --- snapshot_resume.c ------------------------------------------------------------------------ */
 /* At start: what of the files in the directory may be gone on with; and whether this is one. */
 void replica_resume_find(struct replica *replica, const struct disk_completion *listed);

@@ -4,6 +4,7 @@
 #include "src/replica/snapshot/snapshot_internal.h"
 #include "storages/core/keyspace/waiters.h"
 #include "storages/core/scripts/scripts.h"
+#include "storages/core/units/whole_unit.h"
 #include "storages/search/index/host.h"
 
 bool replica_is_unloaded(const struct replica *replica) {
@@ -12,11 +13,13 @@ bool replica_is_unloaded(const struct replica *replica) {
 
 bool replica_may_unload(const struct replica *replica) {
     return !replica->leading && !storages_has_view(replica->storages) &&
-           replica->digests.verify_phase != VERIFY_RUNS && replica->reload->phase == RELOAD_IDLE;
+           replica->digests.verify_phase != VERIFY_RUNS && replica->reload->phase == RELOAD_IDLE &&
+           replica->rollback.phase != ROLLBACK_WAITS;
 }
 
 void replica_unload(struct replica *replica) {
     CHECK(replica_may_unload(replica));
+    replica_abandon_rollback(replica);
     if (replica->is_unloaded) return;
     replica->is_unloaded = true;
     replica->digests.verify_phase = VERIFY_NONE; /* The state that was to be digested is gone. */
@@ -35,12 +38,15 @@ void replica_unload_entries(struct replica *replica) {
 void replica_replace_state(struct replica *replica, struct applied_state state) {
     CHECK(replica->is_unloaded || replica->config.is_witness);
     struct storages *old = replica->storages;
+    bool continues = replica_rolls_back(replica); /* It has seen every entry. */
+    replica->rollback.phase = ROLLBACK_NONE;
     replica->is_unloaded = false;
     replica->reload->retry_us = 0;
     replica->search.host->planted = replica->config.search.planted;
     replica_set_storages(replica, state.storages);
     *storages_statistics(replica->storages) = *storages_statistics(old);
     storages_take_followers(replica->storages, old);
+    if (continues) whole_unit_continue(replica->storages, old);
     storages_take_garbage(replica->storages, old);
     watches_lose(&replica->watches, replica->storages);
     replica_lose_tracked(replica);
@@ -49,11 +55,11 @@ void replica_replace_state(struct replica *replica, struct applied_state state) 
     replica_set_applied(replica, state.position);
     origins_clear(&replica->origins);
     replica->origins = state.origins;
-    replica->callbacks->gateway->forget_results(replica);
+    if (!continues) replica->callbacks->gateway->forget_results(replica);
     replica->roles.is_outdated = true;
     replica_follow_stamp(replica, (uint64_t)storages_now_ms(replica->storages), false);
     (void)replica_check_level(replica);
-    replica_renew_origin(replica);
+    if (!continues) replica_renew_origin(replica);
     storages_unit_end(replica->storages); /* Serves blocked stream readers from the new state. */
     replica_deliver(replica);
 }

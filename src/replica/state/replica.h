@@ -596,6 +596,8 @@ struct replica_snapshot_status {
 };
 /* The node runs but has freed its data to load a snapshot: commands answer -LOADING. */
 bool replica_is_unloaded(const struct replica *replica);
+/* It is unloaded only to take back a stopped script or transaction, and its clients wait. */
+bool replica_rolls_back(const struct replica *replica);
 struct replica_snapshot_status replica_snapshot_status(const struct replica *replica);
 /* One is wanted however small the log is: with everything that was committed before it was asked
  * for, unless no leader can be asked for an election time-out. */
@@ -825,6 +827,7 @@ void replica_get_repair(const struct replica *replica, struct replica_repair *re
     X(snapshots_installed)                                                                         \
     X(successor_slowdowns)                                                                         \
     X(reloads)                                                                                     \
+    X(rollbacks)                                                                                   \
     X(log_cuts)                                                                                    \
     X(input_bytes)                                                                                 \
     X(commits_announced)                                                                           \

@@ -344,6 +344,19 @@ struct replica_callbacks {
     const struct gateway_callbacks *gateway; /* session/session_internal.h */
 };
 
+/* snapshot/rollback.c. In every phase but the first, the node is unloaded. */
+struct rollback {
+    enum {
+        ROLLBACK_NONE,
+        ROLLBACK_WAITS, /* until nothing reads the old data any more */
+        ROLLBACK_RELOADS,
+        ROLLBACK_FAILED, /* the node goes on like any other that has no data */
+    } phase;
+    uint64_t digest; /* the rolling digest before the last unit that was stopped or omitted */
+    uint64_t began_us, outage_us; /* of the last rollback */
+    uint64_t proposed_index;      /* leader: of its last SKIP_STOPPED entry */
+};
+
 /* "Written by" names the owners of the fields after it, which tests/purity/owners.py enforces. The
  * types behind most pointers are defined in later folders, so that earlier ones cannot use them. */
 struct replica {
@@ -516,7 +529,10 @@ struct replica {
     /* Written by: snapshot/, consensus/throttle.c */
     struct disk_space disk_space;
 
-    /* Written by: snapshot/unload.c, reload.c, timers.c */
+    /* Written by: snapshot/rollback.c, snapshot/unload.c */
+    struct rollback rollback;
+
+    /* Written by: snapshot/unload.c, snapshot/rollback.c, reload.c, timers.c */
     struct reload *reload;
     bool more_to_free; /* detached values wait for turns without entries */
 

@@ -79,10 +79,14 @@ uint32_t replica_origin_count(const struct replica *replica) {
     return count;
 }
 
+bool replica_rolls_back(const struct replica *replica) {
+    return replica->rollback.phase == ROLLBACK_WAITS || replica->rollback.phase == ROLLBACK_RELOADS;
+}
+
 bool replica_serves(const struct replica *replica) {
     return replica->state == REPLICA_RUNNING && replica->known_leader != 0 &&
            !replica->config.is_witness && replica->proposer.origin != 0 && !replica->is_removed &&
-           !replica->is_unloaded && !replica_is_halted(replica) &&
+           (!replica->is_unloaded || replica_rolls_back(replica)) && !replica_is_halted(replica) &&
            !replica->availability.is_sidelined;
 }
 

@@ -5,13 +5,14 @@
 #include "base/memory.h"
 #include "src/replica/state/batch.h"
 
-enum { CHECKSUM_SIZE = 8, KIND_OF_WITNESS = 1 << 16 };
+enum { CHECKSUM_SIZE = 8, KIND_OF_WITNESS = 1 << 16, STOP_SHIFT = 24 };
 
 void skip_write(const struct skip *skip, struct buffer *out) {
     buffer_append_u64(out, skip->position.index);
     buffer_append_u64(out, skip->position.hash);
     buffer_append_u32(out, skip->position.record);
-    buffer_append_u32(out, skip->kind | (skip->is_of_witness ? KIND_OF_WITNESS : 0));
+    buffer_append_u32(out, skip->kind | (skip->is_of_witness ? KIND_OF_WITNESS : 0) |
+                               skip->stop << STOP_SHIFT);
     buffer_append_u64(out, skip->decided_index);
 }
 
@@ -20,12 +21,17 @@ enum error skip_read(struct bytes row, struct skip *skip) {
     uint32_t kind = load_u32(row.data + 20);
     bool is_of_witness = kind == (SKIP_PROMISE | KIND_OF_WITNESS);
     if (is_of_witness) kind = SKIP_PROMISE;
-    if (kind < SKIP_AUTOMATIC || kind > SKIP_UNAPPLIED) return ERROR_MALFORMED;
+    uint32_t stop = kind >> STOP_SHIFT;
+    kind -= stop << STOP_SHIFT;
+    if (kind < SKIP_AUTOMATIC || kind > SKIP_STOPPED || stop >= UNIT_STOPS ||
+        (kind == SKIP_STOPPED) != (stop != UNIT_NOT_STOPPED))
+        return ERROR_MALFORMED;
     *skip = (struct skip){
         .position = {load_u64(row.data), load_u64(row.data + 8), load_u32(row.data + 16)},
         .kind = (enum skip_kind)kind,
         .decided_index = load_u64(row.data + 24),
         .is_of_witness = is_of_witness,
+        .stop = (enum unit_stop)stop,
     };
     bool is_undecided = kind >= SKIP_PROMISE && skip->decided_index == 0;
     bool is_ordered = is_undecided || skip->decided_index > skip->position.index;
@@ -33,8 +39,11 @@ enum error skip_read(struct bytes row, struct skip *skip) {
 }
 
 bool skip_of_entry(const char *image, struct skip *skip) {
-    return entry_is_of_kind(image, REPLICA_ENTRY_SKIP) &&
-           skip_read(entry_body(image), skip) == ERROR_NONE && skip->kind < SKIP_PROMISE &&
+    if (!entry_is_of_kind(image, REPLICA_ENTRY_SKIP)) return false;
+    struct bytes body = entry_body(image);
+    bool has_outage = body.size == SKIP_SIZE + sizeof(uint64_t);
+    return skip_read(has_outage ? bytes_slice(body, 0, SKIP_SIZE) : body, skip) == ERROR_NONE &&
+           (has_outage ? skip->kind == SKIP_STOPPED : skip->kind < SKIP_PROMISE) &&
            skip->decided_index == entry_index(image);
 }
 
@@ -45,7 +54,7 @@ void skips_clear(struct skips *skips) {
 
 static bool is_same(const struct skip *a, const struct skip *b) {
     return a->position.index == b->position.index && a->position.record == b->position.record &&
-           a->kind == b->kind && a->decided_index == b->decided_index;
+           a->kind == b->kind && (a->decided_index == b->decided_index || a->kind == SKIP_STOPPED);
 }
 
 static bool is_ended_by(const struct skip *promise, const struct skip *decision) {
@@ -80,6 +89,16 @@ const struct skip *skips_find(const struct skips *skips, struct apply_position p
     return NULL;
 }
 
+enum unit_stop skips_find_stop(const struct skips *skips, struct apply_position position) {
+    for (uint32_t i = 0; i < skips->count; i++) {
+        const struct skip *skip = &skips->at[i];
+        if (skip->kind == SKIP_STOPPED && skip->position.index == position.index &&
+            skip->position.hash == position.hash && skip->position.record == position.record)
+            return skip->stop;
+    }
+    return UNIT_NOT_STOPPED;
+}
+
 const struct skip *skips_find_promise(const struct skips *skips, uint64_t index) {
     for (uint32_t i = 0; i < skips->count; i++)
         if (skips->at[i].kind == SKIP_PROMISE && skips->at[i].position.index == index)
@@ -91,7 +110,9 @@ uint64_t skips_last_decision(const struct skips *skips, uint64_t index) {
     uint64_t last = 0;
     for (uint32_t i = 0; i < skips->count; i++) {
         const struct skip *skip = &skips->at[i];
-        if (skip->position.index == index && skip->decided_index > last) last = skip->decided_index;
+        if (skip->position.index == index && skip->decided_index > last &&
+            skip->kind != SKIP_STOPPED)
+            last = skip->decided_index;
     }
     return last;
 }

@@ -10,8 +10,10 @@
  *        0     8  index of the entry with the command
  *        8     8  hash of that entry
  *       16     4  record in it
- *       20     4  enum skip_kind; bit 16 marks a witness's promise
+ *       20     4  enum skip_kind; bit 16 marks a witness's promise; from bit 24 on: enum unit_stop
  *       24     8  index of the decision's own entry
+ *
+ * In an entry, SKIP_STOPPED is followed by the duration of the rollback in ms (8 bytes).
  *
  * Pure. A zeroed struct skips is empty. */
 #pragma once
@@ -19,6 +21,7 @@
 #include "base/buffer.h"
 #include "base/error.h"
 #include "src/replica/state/apply_marker.h"
+#include "storages/core/structures/stopped_units.h"
 
 #define SKIPS_NAME "skips"
 enum { SKIP_SIZE = 32 };
@@ -33,6 +36,9 @@ enum skip_kind {
     SKIP_PROMISE,
     /* In the file only: this witness has applied no entry from position.index on. */
     SKIP_UNAPPLIED,
+    /* A limit stops this unit after it has written (apply/whole_units.c). Any node finds that by
+     * running it, so this is no decision: it only saves a rollback. */
+    SKIP_STOPPED,
 };
 
 struct skip {
@@ -41,6 +47,7 @@ struct skip {
     uint64_t decided_index;
     /* A promise that holds although the log records its entry as applied: it was only scanned. */
     bool is_of_witness;
+    enum unit_stop stop; /* of SKIP_STOPPED */
 
     /* Not stored. */
     bool is_done;     /* the state in memory was computed without the command */
@@ -58,6 +65,11 @@ static inline bool skip_omits_command(const struct skip *skip) {
     return skip->kind <= SKIP_FORCED;
 }
 
+/* Whether a replay or a peer has to know it before it applies the entry. */
+static inline bool skip_precedes_entry(const struct skip *skip) {
+    return skip_omits_command(skip) || skip->kind == SKIP_STOPPED;
+}
+
 void skip_write(const struct skip *skip, struct buffer *out);
 enum error skip_read(struct bytes row, struct skip *skip) MUST_USE;
 /* The decision in a log entry. False: it is another kind of entry, or malformed. */
@@ -69,6 +81,7 @@ bool skips_add(struct skips *skips, const struct skip *skip);
 void skips_remove(struct skips *skips, uint32_t at);
 /* The decision that omits this record, or NULL. Lent until the list changes. */
 const struct skip *skips_find(const struct skips *skips, struct apply_position position);
+enum unit_stop skips_find_stop(const struct skips *skips, struct apply_position position);
 const struct skip *skips_find_promise(const struct skips *skips, uint64_t index);
 /* The index of the last decision about this entry; 0: none. */
 uint64_t skips_last_decision(const struct skips *skips, uint64_t index);

@@ -58,8 +58,9 @@ static bool serves(const struct server *server) {
     const struct replica *replica = server->replica;
     return server->startup->has_served && !server->startup->awaits_source &&
            !replica_is_witness(replica) && replica_state(replica) == REPLICA_RUNNING &&
-           !replica_is_unloaded(replica) && !replica_is_halted(replica) &&
-           server->conflict.phase != CONFLICT_FOUND && replica_outage(replica) != OUTAGE_OWN_DISK;
+           (!replica_is_unloaded(replica) || replica_rolls_back(replica)) &&
+           !replica_is_halted(replica) && server->conflict.phase != CONFLICT_FOUND &&
+           replica_outage(replica) != OUTAGE_OWN_DISK;
 }
 
 /* A witness opens its origin when it has scanned the log up to the present. */

@@ -89,7 +89,8 @@ static bool is_serving(const struct server *server) {
     const struct replica *replica = server->replica;
     return server->startup->is_ready && !server->startup->is_closed &&
            server->conflict.phase == CONFLICT_NONE && replica_state(replica) == REPLICA_RUNNING &&
-           !replica_is_removed(replica) && !replica_is_unloaded(replica) &&
+           !replica_is_removed(replica) &&
+           (!replica_is_unloaded(replica) || replica_rolls_back(replica)) &&
            !replica_is_halted(replica);
 }
 

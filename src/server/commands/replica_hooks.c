@@ -91,7 +91,8 @@ static struct verdict admit_in_conflict(const struct session *session,
 static struct verdict admit_cluster_command(const struct session *session) {
     const struct server *server = session->server;
     bool is_loading =
-        replica_state(server->replica) < REPLICA_RUNNING || replica_is_unloaded(server->replica);
+        replica_state(server->replica) < REPLICA_RUNNING ||
+        (replica_is_unloaded(server->replica) && !replica_rolls_back(server->replica));
     /* Cluster clients try the next node after CLUSTERDOWN, but some give up after LOADING. */
     if (is_loading && server_is_cluster_mode(server))
         return verdict_refuse(REASON_UNAVAILABLE, session->is_standalone

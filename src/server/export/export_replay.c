@@ -251,7 +251,7 @@ static bool apply_entry(void *context, const char *image) {
     return false;
 }
 
-bool export_replay_run(struct export_replay *replay) {
+static bool run_once(struct export_replay *replay) {
     const struct export_options *options = replay->options;
     const char *problem = export_skips_install(&replay->skips, options, replay->replay);
     if (problem != NULL) return fail(replay, "%s", problem);
@@ -266,6 +266,22 @@ bool export_replay_run(struct export_replay *replay) {
         replay_position(replay->replay).index == options->until_index)
         replay->reached_limit = true;
     return replay->reached_limit || replay->report.error == ERROR_NONE || fail_corrupt(replay);
+}
+
+/* The log and the file `skips` name a stopped unit only some time after it has run. */
+bool export_replay_run(struct export_replay *replay) {
+    while (!run_once(replay)) {
+        const struct skip *stop = replay_find_stop(replay->replay);
+        if (stop == NULL || !skips_add(&replay->skips.skips, stop)) return false;
+        replay->problem.size = replay->sync_index = 0;
+        crash_watch_apply(&(struct crash_apply){0});
+        replay_destroy(replay->replay);
+        bool is_loaded = load_base(replay);
+        if (!is_loaded) storages_destroy(snapshot_load_end(&replay->load));
+        replay->replay = replay_create(replay->config, &replay->load);
+        if (!is_loaded) return false;
+    }
+    return true;
 }
 
 int64_t export_replay_time_ms(const struct export_replay *replay) {

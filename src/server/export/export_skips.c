@@ -47,7 +47,7 @@ static void add_requested(struct export_skips *skips, struct export_skip wanted,
 void export_skips_inspect(struct export_skips *skips, const struct export_options *options,
                           const char *image) {
     struct skip decision;
-    if (skip_of_entry(image, &decision) && skip_omits_command(&decision))
+    if (skip_of_entry(image, &decision) && skip_precedes_entry(&decision))
         (void)skips_add(&skips->skips, &decision);
     for (uint32_t i = 0; i < options->skip_count; i++)
         skips->is_found[i] |= options->skips[i].index == entry_index(image);
@@ -64,7 +64,7 @@ bool export_skips_read_file(struct export_skips *skips, const struct identity *i
     }
     (void)!skips_read(buffer_bytes(&text), key, &stored);
     for (uint32_t i = 0; i < stored.count; i++)
-        if (skip_omits_command(&stored.at[i])) (void)skips_add(&skips->skips, &stored.at[i]);
+        if (skip_precedes_entry(&stored.at[i])) (void)skips_add(&skips->skips, &stored.at[i]);
     skips_clear(&stored);
     buffer_clear(&text);
     return true;

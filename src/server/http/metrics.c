@@ -625,6 +625,7 @@ static const struct metric metrics[] = {
           write_disk_full),
     COUNTER("hamok_lapses_total", "Losses of synced entries on this node or its followers.", FIELD("raft_lapses")),
     COUNTER("hamok_repairs_total", "Repairs of this node's disk by re-replication.", FIELD("raft_repairs")),
+    COUNTER("hamok_rollbacks_total", "Reloads of the data to take back a stopped script or transaction.", FIELD("raft_rollbacks")),
     COUNTER("hamok_partial_scripts_total", "Scripts that were cut short after a write.", FIELD("raft_partial_scripts")),
     GAUGE("hamok_config_edits_skipped", "Edits of this node's configuration that were skipped.",
           FIELD("raft_config_edits_skipped")),

@@ -149,11 +149,27 @@ static void log_halt(struct halt_log *logged, struct server *server) {
     buffer_clear(&text);
 }
 
+static void log_rollback(struct halt_log *logged, struct server *server) {
+    uint64_t rollbacks = replica_statistics(server->replica)->rollbacks;
+    if (rollbacks > logged->rollbacks) {
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Rolling back a script or transaction that a limit has stopped: commands wait "
+                 "until the data is reloaded");
+        logged->rollback_us = server->turn_began_us;
+    }
+    logged->rollbacks = rollbacks;
+    if (logged->rollback_us == 0 || replica_is_unloaded(server->replica)) return;
+    log_line(&server->log, LOG_LEVEL_NOTICE, "The rollback has ended after %llu ms",
+             (unsigned long long)(server->turn_began_us - logged->rollback_us) / 1000);
+    logged->rollback_us = 0;
+}
+
 void halt_log_update(struct halt_log *logged, struct server *server) {
     struct skip skip;
     if (UNLIKELY(replica_skips_were_corrupt(server->replica)))
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "%s/" SKIPS_NAME " is corrupt: it is rebuilt from the log", server->directory);
+    log_rollback(logged, server);
     while (replica_next_skip(server->replica, &skip))
         log_skip(server, &skip);
     if (UNLIKELY(replica_is_halted(server->replica))) {

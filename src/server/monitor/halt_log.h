@@ -7,8 +7,10 @@
 
 /* What has been logged so far. Starts zeroed. */
 struct halt_log {
-    uint64_t hash;       /* of the last line; 0: not halted */
-    uint64_t checked_us; /* when that line was last compared with the current state */
+    uint64_t hash;        /* of the last line; 0: not halted */
+    uint64_t checked_us;  /* when that line was last compared with the current state */
+    uint64_t rollbacks;   /* that have been logged */
+    uint64_t rollback_us; /* when the last one was logged; 0: it has ended */
 };
 
 /* At the end of each event-loop iteration: logs halts, their changes, and skipped commands. */

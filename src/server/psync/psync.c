@@ -135,6 +135,7 @@ static const char *why_stalled(struct server *server, uint64_t now_us) {
     else if (psync->leaderless_us == 0)
         psync->leaderless_us = now_us;
     if (replica_is_removed(server->replica)) return "this node was removed from its cluster";
+    if (replica_rolls_back(server->replica)) return NULL;
     if (replica_is_unloaded(server->replica)) return "this node is loading a snapshot";
     if (replica_is_sidelined(server->replica))
         return replica_lacks_space(server->replica) ? "this node's disk is full"

@@ -24,7 +24,8 @@ uint64_t delivery_reserve(uint64_t process_bytes, uint64_t element_bytes, bool h
 
 /* A client's reads may run between the commands of an entry, on its own node only. */
 bool delivery_is_limited(const struct command_call *call) {
-    return meter_limits_deliveries(&call->storages->meter) && !call->only_reads;
+    const struct meter *meter = &call->storages->meter;
+    return meter_limits_deliveries(meter) && (!call->only_reads || meter->measured_pop != NULL);
 }
 
 /* A reply for a gateway is in the results and in a message, and the allocator rounds both up. */
@@ -70,6 +71,10 @@ bool delivery_take(struct command_call *call, uint64_t bytes, uint64_t count) {
     if (!delivery_is_limited(call)) return true;
     struct meter *meter = &call->storages->meter;
     bytes += HEADER_BYTES + count * FRAMING_BYTES;
+    if (UNLIKELY(meter->measured_pop != NULL)) {
+        *meter->measured_pop = bytes;
+        return false;
+    }
     /* The limit of a script's reply is equal on all nodes, and leaves room for its heap. */
     if (call->in_script)
         return !reply_is_discarded(call->reply) &&
@@ -179,4 +184,41 @@ uint64_t delivery_measure_read(const struct command_call *call, uint64_t room) {
     uint64_t bytes = counter.bytes + out.size;
     buffer_clear(&out);
     return reply.overflowed || storages->meter.has_refused ? room + 1 : bytes;
+}
+
+/* --- pops ------------------------------------------------------------------------------------- */
+
+/* Each of these calls delivery_require() before it changes anything. */
+enum pop_kind delivery_pop_kind(const struct command *command) {
+    static const char *const counted[] = {"lpop", "rpop", "zpopmin", "zpopmax", "spop"};
+    static const char *const others[] = {"blpop",  "brpop",  "bzpopmin", "bzpopmax",  "lmpop",
+                                         "blmpop", "zmpop",  "bzmpop",   "rpoplpush", "brpoplpush",
+                                         "lmove",  "blmove", "getdel"};
+    if ((command->flags & COMMAND_NEVER_GROWS) == 0 && command->growth != GROWTH_MOVES)
+        return POP_NONE;
+    for (size_t i = 0; i < COUNT_OF(counted); i++)
+        if (strcmp(command->name, counted[i]) == 0) return POP_COUNTED;
+    for (size_t i = 0; i < COUNT_OF(others); i++)
+        if (strcmp(command->name, others[i]) == 0) return POP_OTHER;
+    return POP_NONE;
+}
+
+uint64_t delivery_measure_pop(const struct command_call *call) {
+    struct storages *storages = call->storages;
+    struct meter *meter = &storages->meter;
+    CHECK(meter_limits_deliveries(meter));
+    struct reply nowhere = {.protocol = call->reply->protocol};
+    struct command_call pop = *call;
+    pop.reply = &nowhere;
+    pop.only_reads = pop.no_touch = pop.in_group = true;
+    struct storages_statistics statistics = storages->statistics;
+    bool has_withheld = meter->gate.has_withheld;
+    uint64_t bytes = 0;
+    meter->measured_pop = &bytes;
+    storages_run(&pop);
+    meter->measured_pop = NULL;
+    meter->gate.has_withheld = has_withheld;
+    storages->statistics = statistics;
+    outbox_take_back(storages_outbox(storages), pop.letters);
+    return bytes;
 }

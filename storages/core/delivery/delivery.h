@@ -44,3 +44,10 @@ bool delivery_is_negligible(const struct meter *meter, uint64_t origin, uint64_t
 /* Runs the read without any trace, in the protocol of call->reply, which stays unchanged. Returns
  * the size of its reply, or more than `room`. */
 uint64_t delivery_measure_read(const struct command_call *call, uint64_t room);
+
+/* --- pops whose transaction has written before them ------------------------------------------- */
+
+enum pop_kind { POP_NONE, POP_COUNTED /* NAME key [count] */, POP_OTHER };
+enum pop_kind delivery_pop_kind(const struct command *command);
+/* What delivery_take() would charge for such a pop now. Changes nothing. */
+uint64_t delivery_measure_pop(const struct command_call *call);

@@ -120,6 +120,21 @@ void backlog_append(struct backlog *backlog, struct bytes bytes) {
     }
 }
 
+void backlog_truncate(struct backlog *backlog, uint64_t offset) {
+    struct block *last = backlog->first;
+    while (block_end(last) < offset && last->next != NULL)
+        last = last->next;
+    if (offset < last->offset) last->offset = offset; /* A cursor would have pinned its block. */
+    if (offset < block_end(last)) last->chunk->used = offset - last->offset;
+    while (last->next != NULL) {
+        struct block *removed = last->next;
+        last->next = removed->next;
+        block_destroy(removed);
+        backlog->blocks--;
+    }
+    backlog->last = last;
+}
+
 uint64_t backlog_first_offset(const struct backlog *backlog) {
     return backlog->first->offset;
 }

@@ -22,6 +22,8 @@ void backlog_end(struct backlog *backlog);
 void backlog_set_size(struct backlog *backlog, uint64_t size);
 /* Also frees the chunks that are beyond the size and not pinned. */
 void backlog_append(struct backlog *backlog, struct bytes bytes);
+/* Removes the bytes from `offset` on. No cursor may have looked at them. */
+void backlog_truncate(struct backlog *backlog, uint64_t offset);
 
 uint64_t backlog_first_offset(const struct backlog *backlog);
 uint64_t backlog_end_offset(const struct backlog *backlog);

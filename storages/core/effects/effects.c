@@ -34,6 +34,22 @@ void effects_set_backlog_size(struct effects *effects, uint64_t size) {
     if (effects->backlog != NULL) backlog_set_size(effects->backlog, effects->backlog_size);
 }
 
+void effects_take_back(struct effects *effects, uint64_t offset) {
+    if (!effects->state.is_on || effects->state.offset < offset) return;
+    backlog_truncate(effects->backlog, offset);
+    effects->state.offset = offset;
+}
+
+void effects_take_backlog(struct effects *effects, struct effects *old) {
+    if (!effects->state.is_on || !old->state.is_on || effects->state.offset != old->state.offset ||
+        memcmp(effects->state.id, old->state.id, EFFECTS_ID_SIZE) != 0)
+        return;
+    struct backlog *replayed = effects->backlog;
+    effects->backlog = old->backlog;
+    effects->backlog_size = old->backlog_size;
+    old->backlog = replayed;
+}
+
 void effects_inject_bugs(struct effects *effects, unsigned bugs) {
     effects->injected_bugs = bugs;
 }

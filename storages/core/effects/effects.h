@@ -36,6 +36,11 @@ struct backlog *effects_backlog(struct effects *effects);
 /* repl-backlog-size; raised to BACKLOG_SIZE_MIN, which is also the default. */
 void effects_set_backlog_size(struct effects *effects, uint64_t size);
 
+/* Removes the stream from `offset` on, in a state that is about to be replaced. */
+void effects_take_back(struct effects *effects, uint64_t offset);
+/* Takes the backlog of that state, with its cursors, if it ends where this stream is. */
+void effects_take_backlog(struct effects *effects, struct effects *old);
+
 /* For tests, which must detect them. */
 enum effects_bug {
     EFFECTS_BUG_NO_DEL_IN_FIND = 1 << 0,     /* a write meets an expired key silently */

@@ -22,6 +22,7 @@ uint64_t meter_digest(const struct meter *meter, uint64_t digest) {
 
 void meter_reply_too_large(const struct meter *meter, bool exceeds_member, const char *prefix,
                            struct reply *reply) {
+    reply->lacked_memory = true;
     if (exceeds_member)
         reply_error_format(reply, "%sOOM command not allowed when its result would exceed %s.",
                            prefix, memory_limit_name(&meter->limit).text);

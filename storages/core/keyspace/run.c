@@ -198,6 +198,7 @@ static inline void fill_holes(struct storages *storages) {
 }
 
 void storages_unit_end(struct storages *storages) {
+    if (UNLIKELY(storages->unit.stop != UNIT_NOT_STOPPED)) return; /* whole_unit.h */
     if (changes_are_tracked(storages)) changes_commit(storages);
     if (UNLIKELY(storages->unit_serves)) waiters_serve(storages);
     fill_holes(storages);

@@ -22,6 +22,7 @@
 #include "storages/core/structures/ring.h"
 #include "storages/core/structures/settings.h"
 #include "storages/core/structures/stamps.h"
+#include "storages/core/structures/unit_progress.h"
 #include "storages/core/structures/watch_ring.h"
 #include "storages/core/structures/work_counter.h"
 #include "storages/core/subscribers/outbox.h"
@@ -83,6 +84,7 @@ struct storages {
     uint64_t rolling_digest;
     struct pause pause;
     struct meter meter;
+    struct unit_progress unit;
     struct waiters *waiters;            /* owned */
     struct loans *loans;                /* owned */
     struct waiters *followers;          /* node-local: of XREAD with BLOCK; owned */
@@ -108,6 +110,7 @@ struct storages {
     struct watch_ring touches;
     struct scripts scripts;
     int64_t script_time_us; /* script_clock.h: the last time that a script saw in the log, or 0 */
+    struct stopped_units stopped_units;
     struct libraries libraries;
     struct users users;
     struct edit_history edits[EDIT_SCOPES];

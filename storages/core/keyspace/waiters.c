@@ -909,6 +909,12 @@ void waiters_end_loan(struct waiters *waiters, struct loan *loan, bool is_taken)
     if (waiter != NULL) remove_waiter(waiters, waiter);
 }
 
+void waiters_take_home(struct waiters *waiters, const struct waiters *old) {
+    waiters->home = old->home;
+    for (const struct waiter *waiter = old->first; waiter != NULL; waiter = waiter->next)
+        if (waiter->is_deaf) waiters_note_deaf(waiters, waiter->origin, waiter->client);
+}
+
 static uint32_t silent_place(const struct waiters *waiters, uint64_t origin) {
     uint32_t place = 0;
     while (place < waiters->silent_count && waiters->silent[place] != origin)

@@ -73,6 +73,8 @@ int64_t waiters_next_deadline_ms(const struct waiters *waiters); /* INT64_MAX: n
 
 /* Answers for clients of this origin are written out; those of others would only be thrown away. */
 void waiters_set_home(struct waiters *waiters, uint64_t origin);
+/* Copies what only this node knows from `old`, which has the same waiters. */
+void waiters_take_home(struct waiters *waiters, const struct waiters *old);
 /* Lets the driver keep the answers of the clients that are served, so that it can limit and free
  * them. Their LETTER_ANSWER then has no text. */
 struct waiter_client {

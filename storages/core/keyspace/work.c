@@ -67,6 +67,7 @@ void work_reply_refusal(struct command_call *call, size_t mark) {
     struct work *work = &call->storages->work;
     work->is_refused = false;
     work->refused_script = call->in_script;
+    call->reply->lacked_budget = true;
     reply_rewind(call->reply, mark);
     reply_error(call->reply, "ERR the command was refused: it needs more work than command-budget");
 }

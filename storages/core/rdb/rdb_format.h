@@ -135,6 +135,7 @@ enum {
 #define RDB_AUX_SCRIPT "hamok-script"
 #define RDB_AUX_EVAL_SCRIPT "hamok-eval-script"
 #define RDB_AUX_SCRIPT_TIME "hamok-script-time-us"
+#define RDB_AUX_STOPPED_UNITS "hamok-stopped-units"
 #define RDB_AUX_FORMS "hamok-forms"
 #define RDB_AUX_EXTRA "hamok-extra"
 #define RDB_AUX_PACKED "hamok-packed"

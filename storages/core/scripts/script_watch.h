@@ -26,5 +26,7 @@ struct script_watch {
     bool (*interrupt)(void *driver, struct running_script *script);
     /* A logged script was cut short after it had changed data. `reason` is a few words. */
     void (*left_partial)(void *driver, const struct running_script *script, const char *reason);
+    /* A limit has stopped a logged script, whose changes need a rollback. */
+    void (*rolls_back)(void *driver, const struct running_script *script);
     void *driver;
 };

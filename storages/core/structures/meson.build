@@ -17,5 +17,6 @@ storages_sources += files(
   'scan_memory.c',
   'sized_entries.c',
   'source_state.c',
+  'stopped_units.c',
   'watch_ring.c',
 )

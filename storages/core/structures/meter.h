@@ -48,6 +48,7 @@ struct meter {
     uint64_t scratch_bytes;  /* outside the keyspace, and part of member_limit: a script's values */
     uint64_t surplus;        /* that the running unit has added (item_class.surplus) */
     struct dry_run *dry_run; /* in the scratch state of forecast.c; otherwise NULL */
+    uint64_t *measured_pop;  /* inside delivery_measure_pop(); otherwise NULL */
     struct gate_progress gate;
     /* Node-local: */
     struct growth_watch watch;

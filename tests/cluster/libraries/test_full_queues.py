@@ -54,6 +54,7 @@ def test_workers_drain_a_full_queue(library, size):
         worker.start()
         await_fact(lambda: added <= numbers("done", worker.log()), "every acknowledged job is done")
         expect(numbers("done", worker.log()), added, "the refused job is not")
+        expect(Connection(members[0]).info("raft_rollbacks"), "0", "no script was rolled back")
         expect(members[0].do("SETRANGE", "k", 1000000, "x"), 1000001, "writes resume")
 
 
@@ -77,3 +78,4 @@ def test_jobs_of_all_sizes(library, maxmemory):
         expect(numbers("done", logs()), added, "the refused jobs are not")
         check("stopped" not in logs(), "no worker's script was stopped")
         expect([Connection(node).info("evicted_clients") for node in members], ["0"] * 3, "no worker was evicted")
+        expect(Connection(members[0]).info("raft_rollbacks"), "0", "no script was rolled back")

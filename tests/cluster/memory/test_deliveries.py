@@ -160,10 +160,12 @@ def test_stopped_script_returns_its_pops(kind, pop):
         before = client.ask("DEBUG DIGEST-VALUE k")
         fill_up(client)
         reply = client.do("EVAL", f"local t = {{}} for i = 1, {count} do t[i] = redis.call({pop}) end return t", 0)
-        check("its last pops were undone" in reply, str(reply)[:200])
+        check("it wrote nothing" in reply, str(reply)[:200])
+        expect(client.info("raft_rollbacks"), str(int("INCR" in pop)), "pops alone need no rollback")
         restart(members)
         client = Connection(members[0])
         expect(client.ask("DEBUG DIGEST-VALUE k"), before, "the key")
+        expect(client.ask("EXISTS n"), 0, "its other writes")
         expect(client.do("EVAL", f"for i = 1, {count} do redis.call({pop}) end return redis.call('EXISTS', 'k')", 0), 0,
                "a script that discards them runs")
 
@@ -273,7 +275,7 @@ def test_special_replies():
         check(reply.startswith("-EXECABORT"), f"SORT reads keys that it does not name: {reply}")
         reply = run(client, [["XTRIM", "k", "MAXLEN", 0], ["XRANGE", "k", "-", "+"], ["DEL", "k"]], "multi")[-1]
         expect(reply, [20, [], 1], "a read of a key that has shrunk")
-        check("undone" in client.do("EVAL", "return string.rep(redis.call('GETDEL', 'value'), 1000)", 0), "a script")
+        check("it wrote nothing" in client.do("EVAL", "return string.rep(redis.call('GETDEL', 'value'), 1000)", 0), "a script")
         check(client.ask("TTL value") > 0, "the value is back with its expiry")
 
 

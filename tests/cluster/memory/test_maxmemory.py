@@ -156,12 +156,12 @@ def test_endless_scripts(client, members):
                   "for n = 1, 400 do many[n] = v end "
                   f"while true do i = i + 1 redis.pcall({call}) end")
         reply = client.do("EVAL", script, 0)
-        check(reply.startswith(STOPPED) and reply.endswith("what it wrote stays"), f"a loop of {call}: {reply}")
-        flush(client, members)
+        check(reply.startswith(STOPPED) and reply.endswith("it wrote nothing"), f"a loop of {call}: {reply}")
+        expect(client.ask("DBSIZE"), 0, "its keys")
     for node in members:
         with Connection(node) as other:
-            expect(other.info("raft_partial_scripts"), "5", "every node counts them")
-        check("of user 'default' was cut short by the memory limit" in node.log(), "and logs them")
+            expect(other.info("raft_rollbacks"), "5", "every node counts them")
+        check("of user 'default' was stopped by a limit after it had written" in node.log(), "and logs them")
     check_replay(members)
 
 
@@ -171,7 +171,7 @@ def test_moderate_scripts(client, members):
               "for i = 1, ARGV[1] + 0 do redis.call('SET', i % ARGV[2], v) end return 1")
     expect(client.do("EVAL", script, 0, 600, 2), 1, "overwriting does not count as growth")
     expect(client.do("EVAL", script, 0, 230, 230), 1, "a script that has written finishes far above maxmemory")
-    expect(client.info("raft_partial_scripts"), "0", "none was cut short")
+    expect(client.info("raft_rollbacks"), "0", "none was stopped")
     expect(client.ask("SET k 1"), FULL, "the next write is refused")
     check_replay(members)
 

@@ -33,9 +33,10 @@ def try_work(client):
     client.do("MSET", *(word for number in range(10000) for word in (f"key:{number}", 1)))
     for call in ("'LPOS', 'list', 'x'", "'KEYS', 'none*'"):
         expect_stopped(client, f"while true do redis.call({call}) end", "it has used up lua-budget")
-    expect_stopped(client, "repeat redis.call('INCR', 'n') until redis.call('LPOS', 'list', 'x')",
-                   "it has used up lua-write-budget")
-    check(500 < int(client.ask("GET n")) < 20000, "each LPOS is charged for its search")
+    searches = "for i = 1, %d do redis.call('INCR', 'n') redis.call('LPOS', 'list', 'x') end"
+    client.do("EVAL", searches % 500, 0)
+    expect_stopped(client, searches % 20000, "it has used up lua-write-budget")
+    expect(client.ask("GET n"), "500", "each LPOS is charged for its search")
     expect(client.do("EVAL", "local t, p = {}, ('x'):rep(500) for i = 1000, 3999 do t[i] = i .. p "
                      "end for i = 1, 1e6 do end return 1", 0), 1, "long similar strings")
 

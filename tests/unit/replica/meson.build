@@ -10,7 +10,7 @@ executable('tests', [
     'test_provisional_login.c', 'test_psync.c',
     'test_reads.c', 'test_refusal.c', 'test_rejoin.c',
     'test_repair.c', 'test_replica.c', 'test_replica_driver.c', 'test_reply_queue.c',
-    'test_replica_members.c', 'test_rights.c', 'test_run.c', 'test_scripted.c', 'test_search_node.c',
+    'test_replica_members.c', 'test_rights.c', 'test_rollback.c', 'test_run.c', 'test_scripted.c', 'test_search_node.c',
     'test_restore.c', 'test_restore_simulation.c', '../fixtures/restore_box.c',
     'test_script_uses.c', 'test_smallest_member.c',
     'test_snapshot.c', 'test_source.c', 'test_source_simulation.c', 'test_speculation.c', 'test_stalled_disk.c',

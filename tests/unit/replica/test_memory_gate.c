@@ -78,9 +78,7 @@ static bool answers(struct box_client *client, const char *requests, int64_t fre
 
 #define SCRIPT(text) "EVAL \"" text "\" 0\r\n"
 #define QUEUED "+OK\r\n+QUEUED\r\n+QUEUED\r\n"
-#define WITHHELD                                                                                   \
-    "-OOM command not executed, because an earlier reply of its transaction did not fit into "     \
-    "memory.\r\n"
+#define ABORTED "-EXECABORT Transaction discarded because of: %s"
 #define DISCARDED "-EXECABORT Transaction discarded because of: !"
 
 static const struct {
@@ -138,6 +136,7 @@ static struct box_client *begin_with_large_list(void) {
 /* "%s" stands for the error of a reply that is too large. */
 static const struct {
     const char *requests, *replies;
+    uint64_t rollbacks;
 } undeliverable_cases[] = {
     {"LPOP q 4\r\n", "-%s"},
     {"GETDEL s\r\n", "-%s"},
@@ -145,10 +144,17 @@ static const struct {
      QUEUED "-EXECABORT Transaction discarded because of: %s"},
     {"WATCH q\r\nMULTI\r\nMGET s\r\nDEL s\r\nEXEC\r\n",
      "+OK\r\n" QUEUED "-EXECABORT Transaction discarded because of: %s"},
-    {"MULTI\r\nLPOP q 4\r\nDEL q\r\nEXEC\r\n", QUEUED "*2\r\n-%s" WITHHELD},
+    {"MULTI\r\nLPOP q 4\r\nDEL q\r\nEXEC\r\n", QUEUED ABORTED},
+    {"MULTI\r\nDEL s\r\nLPOP q 4\r\nEXEC\r\n", QUEUED ABORTED},
+    {"MULTI\r\nDEL s\r\nLMPOP 2 none q RIGHT COUNT 4\r\nEXEC\r\n", QUEUED ABORTED},
+    {"MULTI\r\nDEL q\r\nGETDEL s\r\nEXEC\r\n", QUEUED ABORTED},
+    {"MULTI\r\nDEL s\r\nRPOP q\r\nRPOP q\r\nRPOP q\r\nRPOP q\r\nEXEC\r\n",
+     QUEUED "+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n" ABORTED},
+    {"MULTI\r\nLPOP q\r\nLPOP q 3\r\nEXEC\r\n", QUEUED ABORTED, 1},
+    {"MULTI\r\nDEL list\r\nLPOP list 4\r\nEXEC\r\n", QUEUED "*2\r\n:1\r\n*-1\r\n"},
     /* The list is not in that database when the transaction starts. */
-    {"SWAPDB 0 1\r\nMULTI\r\nSWAPDB 0 1\r\nLRANGE q 0 -1\r\nDEL q\r\nEXEC\r\n",
-     "+OK\r\n" QUEUED "+QUEUED\r\n*3\r\n+OK\r\n-%s" WITHHELD},
+    {"SWAPDB 0 1\r\nMULTI\r\nSWAPDB 0 1\r\nLRANGE q 0 -1\r\nDEL q\r\nEXEC\r\nSWAPDB 0 1\r\n",
+     "+OK\r\n" QUEUED "+QUEUED\r\n" ABORTED "+OK\r\n", 1},
     {"MULTI\r\nLLEN q\r\nDEL list\r\nEXEC\r\n", QUEUED "*2\r\n:4\r\n:1\r\n"},
 };
 
@@ -165,6 +171,8 @@ Test(memory_gate, removes_nothing_that_it_cannot_return) {
                   "case %zu", i);
         cr_expect(answers(client, "LLEN q\r\nEXISTS s\r\n", NEARLY_NONE, ":4\r\n:1\r\n"),
                   "case %zu", i);
+        cr_expect_eq(replica_statistics(box.replicas[other])->rollbacks,
+                     undeliverable_cases[i].rollbacks, "case %zu", i);
         end(client);
     }
 }

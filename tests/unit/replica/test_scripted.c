@@ -166,13 +166,15 @@ Test(scripted, keeps_the_rules_of_level_7) {
     replica_box_clear(&box);
 }
 
-/* What it wrote until then stays, equally on all; and nodes start with it in their log. */
+/* Below the level of rollbacks its writes stay, equally on all nodes, also after a restart. */
 Test(scripted, ends_at_the_same_point_everywhere) {
     static const char stopped[] =
         "-ERR the script was stopped: it has used up lua-write-budget (lua-budget applies until "
         "the first write); what it wrote stays\r\n";
     struct replica_box box;
-    replica_box_begin(&box, 3);
+    replica_box_init(&box, 3);
+    box.protocol = LEVEL_OF_WHOLE_UNITS - 1;
+    replica_box_start(&box);
     expect(&box, 1, "RAFT SET lua-write-budget 1000000\r\n", "+OK\r\n");
     expect(&box, 1, "EVAL \"while true do pcall(redis.call, 'incr', 'n') end\" 0\r\n", stopped);
     boot_again(&box, 2);
@@ -215,6 +217,7 @@ static void watch_first_node(struct replica_config *config) {
 Test(scripted, interrupts_change_nothing_in_the_log) {
     struct replica_box box;
     replica_box_init(&box, 3);
+    box.protocol = LEVEL_OF_WHOLE_UNITS - 1; /* so that the digests show where it has stopped */
     box.configure = watch_first_node;
     replica_box_start(&box);
     expect(&box, 1, "RAFT SET lua-write-budget 5000000\r\n", "+OK\r\n");
@@ -330,7 +333,8 @@ Test(scripted, takes_no_memory_above_the_limit) {
            "+OK\r\n");
     expect(&box, 1, "EVAL \"#!lua\\nreturn 1\" 0\r\n", OOM "\r\n");
     expect(&box, 1, "MULTI\r\nEVAL \"#!lua\\nreturn 1\" 0\r\nEXEC\r\n",
-           "+OK\r\n+QUEUED\r\n*1\r\n" OOM "\r\n");
+           "+OK\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: OOM command not allowed "
+           "when used memory > 'maxmemory'.\r\n");
     expect(&box, 1, "EVAL \"#!lua flags=no-writes\\nreturn 1\" 0\r\n", ":1\r\n");
     expect(&box, 1, "EVAL \"#!lua flags=allow-oom\\nreturn redis.call('set', 'x', 1)\" 0\r\n",
            "+OK\r\n");

@@ -170,7 +170,7 @@ Test(smallest_member, is_not_logged_below_its_level) {
 
 #define LIMIT "the memory limit of node %u (200 MB)"
 #define TOO_LARGE "OOM command not allowed when its result would exceed " LIMIT ".\r\n"
-#define STOPPED "-OOM the script was stopped: it would exceed " LIMIT "; what it wrote stays\r\n"
+#define STOPPED "-OOM the script was stopped: it would exceed " LIMIT "; it wrote nothing\r\n"
 #define QUEUED "+QUEUED\r\n"
 #define DISCARDED "-EXECABORT Transaction discarded because of: " TOO_LARGE
 

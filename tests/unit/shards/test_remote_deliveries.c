@@ -117,9 +117,9 @@ Test(remote_deliveries, a_pop_that_never_fits_removes_nothing) {
     EXPECT(after(2100 * MS, client), NO_ROOM " :1");
 }
 
-Test(remote_deliveries, a_unit_with_an_effect_is_not_repeated) {
+Test(remote_deliveries, a_unit_that_was_taken_back_is_not_repeated) {
     static const char *const units[] = {
-        "MULTI\r\nINCR {b}n\r\nLPOP b\r\nEXEC\r\n",
+        "MULTI\r\nINCR {b}n\r\nLTRIM b 0 -1\r\nLPOP b\r\nEXEC\r\n",
         "MULTI\r\nLPOP b\r\nUNWATCH\r\nEXEC\r\n",
         "MULTI\r\nLPOP b\r\nPUBLISH news 1\r\nEXEC\r\n",
         "EVAL redis.call([[PUBLISH]],[[news]],1);return(redis.call([[LPOP]],KEYS[1])) 1 b\r\n",
@@ -132,9 +132,9 @@ Test(remote_deliveries, a_unit_with_an_effect_is_not_repeated) {
     struct client *client = connect_to(A, true);
     for (size_t i = 0; i < COUNT_OF(units); i++) {
         send_text(client, units[i]);
-        cr_expect_not_null(strstr(after(200 * MS, client), "-OOM"), "%s", units[i]);
+        cr_expect_not_null(strstr(after(200 * MS, client), "OOM"), "%s", units[i]);
     }
-    EXPECT(ask(client, "GET {b}n\r\nLLEN b\r\n"), "$1 1 :1");
+    EXPECT(ask(client, "GET {b}n\r\nLLEN b\r\n"), "$-1 :1");
 }
 
 Test(remote_deliveries, another_gateway_does_not_decide_for_a_blocked_client) {

@@ -1,0 +1,1 @@
+storages_sources += files('whole_unit.c')

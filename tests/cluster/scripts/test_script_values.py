@@ -145,5 +145,5 @@ def test_info_in_a_read_on_another_shard():
     with (shards.Shards(build.SERVER, [1, 1], spread=True, standalone=True) as groups,
           Connection(groups[0][0].standalone) as client):
         key = shards.tag_in(*shards.even_ranges(2)[1])
-        for _ in range(3):
-            expect(fields(client.do("EVAL_RO", CALL, 1, key, "INFO", "replication")), {"role": "master"}, "INFO")
+        sha = client.do("SCRIPT", "LOAD", CALL)
+        expect(fields(client.do("EVALSHA_RO", sha, 1, key, "INFO", "replication")), {"role": "master"}, "INFO")

@@ -74,6 +74,7 @@ static const struct {
     {"EVAL " IDLE " 1 b\r\n", ":%u"},
     {"SET {b}w 1\r\nEVAL " IDLE " 1 b\r\nEVAL_RO " IDLE " 1 b\r\nDEL {b}w\r\n",
      "+OK :%1$u :%1$u :1"},
+    {"EVALSHA_RO " IDLE_SHA " 1 b\r\n", ":%u"},
     {"EVALSHA " IDLE_SHA " 1 b\r\nDEL {b}w\r\n", ":%u :0"},
     {"EVAL_RO " IDLE_RO " 1 b\r\n", ":%u"},
     {"EVAL \"while redis.call('object', 'idletime', '{b}2') < 0 do end "

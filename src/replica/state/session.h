@@ -133,7 +133,6 @@ struct awaited_count {
     uint64_t serial;   /* of its message */
 };
 
-/* "Written by" names the owners of the fields after it, which tests/purity/owners.py enforces. */
 /* session/write_order.c: the wait of the commands up to `input_bytes` that publish. */
 struct session_order {
     enum order_stage { ORDER_POLL, ORDER_HELD_WRITES, ORDER_BATCHES } stage;
@@ -141,6 +140,7 @@ struct session_order {
     uint64_t input_bytes, since_us;
 };
 
+/* "Written by" names the owners of the fields after it, which tests/purity/owners.py enforces. */
 struct session {
     /* Written by: clients.c, ../server/ */
     uint64_t id;  /* CLIENT ID: unique on this node while the process lives */

@@ -84,9 +84,8 @@ static bool take_unit_result(struct results *results, uint8_t kind, struct bytes
         buffer_append_u32(&unit->cuts, (uint32_t)unit->reply.size);
         return true;
     case RESULT_UNDO:
-        /* As in Redis, a pop that does not block keeps its effect, unless an election delayed it.
-         */
-        if (unit->may_block || results->route->elected_us > unit->parsed_us)
+        /* As in Redis, a pop that does not block keeps its effect, unless it was delayed. */
+        if (unit->may_block || unit->is_late || results->route->elected_us > unit->parsed_us)
             buffer_append_bytes(&unit->undo, body);
         return true;
     case RESULT_LOAN:

@@ -154,10 +154,10 @@ static enum unit_removal removal_of(const struct replica *replica, const struct 
 }
 
 /* A client that has closed only its sending side gets its element, unless the pop had to wait for a
- * push or for an election. That push may have come after the disconnect. */
+ * push, an election or WAIT. That push may have come after the disconnect. */
 bool client_abandons_pop(const struct session *session, const struct unit *unit) {
     return session->departure != DEPARTURE_NONE &&
-           (unit->is_served || unit->route->elected_us > session->last_active_us);
+           (unit->is_served || unit->is_late || unit->route->elected_us > session->last_active_us);
 }
 
 bool client_answer(struct replica *replica, struct session *session, const struct pending *first) {

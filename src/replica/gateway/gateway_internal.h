@@ -70,6 +70,7 @@ struct unit {
     bool is_listening;   /* RECORD_LISTEN */
     bool adds_tap;       /* it goes before the writes that are queued at its route */
     bool is_subscribing; /* SSUBSCRIBE */
+    bool is_late;        /* its client had left during an earlier WAIT */
     bool is_departure;   /* blocking_send_departure(): it is sent although it has no client */
     bool is_served;      /* it is still blocked, but `reply` has its popped element */
     bool ends_loan; /* RECORD_TAKE or RECORD_DECLINE; its `undo` is not owed before the result */

@@ -31,6 +31,7 @@ struct unit *unit_of_request(const struct replica *replica, const struct session
     command_record_write(unit_room(unit), &fields, request->args + 1);
     unit->client_id = fields.client;
     unit->user = fields.user;
+    unit->is_late = session != NULL && session->has_left_wait;
     unit->may_block = (command->flags & COMMAND_BLOCKING) != 0 &&
                       command_may_block(command, request->args, request->count);
     unit->is_logged = unit->may_block || command_place_of(command, replica->storages, request->args,

@@ -244,7 +244,8 @@ void session_write(struct replica *replica, struct session *session,
     if (UNLIKELY(blocks || request->command->waits)) session_wait_for_last(session);
 
     struct batch *batch = replica_open_batch(replica);
-    if (UNLIKELY(replica->elected_us > session->last_active_us)) batch->awaited_leader = true;
+    if (UNLIKELY(replica->elected_us > session->last_active_us || session->has_left_wait))
+        batch->awaited_leader = true;
     /* The original of a substitute is still needed, and arrival_append() would overwrite it. */
     if (session->arrival != NULL && !request->is_substitute &&
         arrival_append(session, batch, &fields, request->args + 1))

@@ -207,7 +207,7 @@ struct batch {
     bool has_allowance;    /* its first record is RECORD_ALLOWANCE */
     bool is_taken_back;    /* its records were deferred and are in a later batch */
     bool is_apart;         /* batch_create_apart() */
-    bool awaited_leader;   /* it, or one of its commands, has waited for an election */
+    bool awaited_leader;   /* it, or one of its commands, has waited for an election or WAIT */
     bool lacks_groups;     /* batch_drop_commands(): the records inside groups have only slots */
     uint16_t sole_id;      /* of all its commands, or 0 if they differ */
     struct chunk *instead; /* given up: the empty batch of the same number; NULL while it is not */

@@ -262,7 +262,8 @@ struct session {
     bool subscribed_sealed; /* the cluster may know that it subscribes: its end has to be told */
 
     /* Written by: state/task.c, shards/catalog_wait.c */
-    struct task *task; /* of the command that waits for its reply (task.h); or NULL */
+    struct task *task;  /* of the command that waits for its reply (task.h); or NULL */
+    bool has_left_wait; /* its input ended while it was blocked in a task such as WAIT */
 
     /* Written by: shards/ */
     struct buffer awaited_counts; /* of struct awaited_count; see session_sendable_size() */

@@ -25,6 +25,7 @@ void session_poll_task(struct command_call *call) {
     struct session *session = call->session;
     struct task *task = session->task;
     if (!task->poll(task, call)) return;
+    session->has_left_wait |= task->is_unblockable && session->departure != DEPARTURE_NONE;
     if (session->task == task) session->task = NULL; /* Otherwise it has started a successor. */
     task->release(task);
 }

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from harness import build, nodes
+from harness import build, nodes, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.process import suspend
@@ -188,6 +188,24 @@ def test_client_ends_its_input():
             check(client.read() in (1, 2), f"the command behind {line}")
         await_fact(lambda: watcher.info("connected_clients") == "1", "the endless waits have ended")
         expect(watcher.ask("GET passed"), "2", "nothing behind them has run")
+
+
+@pytest.mark.parametrize("count", [1, 2], ids=["one shard", "gateway"])
+def test_pop_behind_abandoned_wait(count):
+    with shards.Shards(build.SERVER, [1] * count, spread=True, standalone=True) as groups:
+        door = groups[0][0].standalone
+        with Connection(door) as watcher:
+            pops = {f"{{{tag}}}{n}": pop for tag in "ab" for n, pop in enumerate(("LPOP %s", "BLPOP %s 0"))}
+            for key in pops:
+                expect(watcher.ask(f"RPUSH {key} job"), 1, key)
+            clients = [begin(door, f"WAIT 1 1000\r\n{pop % key}") for key, pop in pops.items()]
+            for client in clients:
+                client.socket.shutdown(socket.SHUT_WR)
+            for client in clients:
+                expect(client.read(), 0, "WAIT")
+                with pytest.raises(ConnectionError):
+                    client.read()
+            await_fact(lambda: all(watcher.ask(f"LLEN {key}") == 1 for key in pops), "the jobs are in their queues")
 
 
 @pytest.mark.parametrize("line", ["RAFT TRANSFER", "RAFT VERIFY"], ids=["transfer", "verify"])

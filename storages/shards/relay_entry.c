@@ -86,7 +86,7 @@ struct relay_batch relay_entry_accept(struct storages *storages, struct bytes en
 bool relay_is_entry(const struct storages *storages, struct bytes entry) {
     uint8_t kind = entry.size == 0 ? 0 : (uint8_t)entry.data[0];
     return kind == SHARD_ENTRY_RELAY ||
-           ((kind == SHARD_ENTRY_RELAY_GAP || kind == SHARD_ENTRY_RELAYED) &&
+           (kind >= SHARD_ENTRY_RELAY_GAP && kind <= SHARD_ENTRY_RELAY_SKIP &&
             storages_level(storages) >= LEVEL_OF_LASTING_RELAY);
 }
 
@@ -101,8 +101,8 @@ struct relay_position relay_number_message(struct shard_state *state, uint64_t t
         for (uint32_t i = SHARD_SELF + 1; i < state->record_count; i++)
             state->records[i].acknowledged_serial = own->relay_serial;
     }
-    own->relay_term = term;
-    return (struct relay_position){term, ++own->relay_serial};
+    if (own->relay_term < term) own->relay_term = term;
+    return (struct relay_position){own->relay_term, ++own->relay_serial};
 }
 
 void relay_acknowledgement_put(const struct shard_id *id, uint64_t serial, struct buffer *entry) {
@@ -125,4 +125,16 @@ void relay_entry_acknowledge(struct storages *storages, struct bytes entry) {
             serial <= state->records[SHARD_SELF].relay_serial)
             state->records[index].acknowledged_serial = serial;
     }
+}
+
+void relay_entry_skip(struct storages *storages, struct bytes entry, uint64_t term,
+                      uint64_t index) {
+    struct shard_state *state = storages_shards(storages);
+    struct wire wire = {.rest = bytes_slice(entry, 1, SIZE_MAX)};
+    struct relay_position used = {.term = wire_u64(&wire)};
+    used.serial = wire_u64(&wire);
+    if (state == NULL || !wire_is_complete(&wire) || used.serial > INT64_MAX / 2) return;
+    if (relay_number_message(state, used.term > term ? used.term : term, index).serial <=
+        used.serial)
+        state->records[SHARD_SELF].relay_serial = used.serial + 1;
 }

@@ -12,9 +12,10 @@
  *      8  the serial number of the first message
  *         up to RELAY_MESSAGES_MAX messages: a channel and a text, each with 4 bytes of size
  *
- * From LEVEL_OF_LASTING_RELAY on, there are two more entries. SHARD_ENTRY_RELAY_GAP has no body,
+ * From LEVEL_OF_LASTING_RELAY on, there are three more entries. SHARD_ENTRY_RELAY_GAP has no body,
  * and disconnects the subscribers. SHARD_ENTRY_RELAYED is in the sender's log, and has pairs of a
- * shard's id and the serial that it has acknowledged (8). */
+ * shard's id and the serial that it has acknowledged (8). SHARD_ENTRY_RELAY_SKIP is in the sender's
+ * log too, and has a position. It leaves a gap, after which messages are numbered above that. */
 #pragma once
 
 #include "storages/shards/shard_entries.h"
@@ -73,7 +74,7 @@ bool relay_accepts(const struct storages *storages, const struct shard_record *s
 struct relay_batch relay_entry_accept(struct storages *storages, struct bytes entry,
                                       uint8_t *index);
 
-/* Whether a SHARD entry is one of the three, and allowed at the feature level. */
+/* Whether a SHARD entry is one of the four, and allowed at the feature level. */
 bool relay_is_entry(const struct storages *storages, struct bytes entry);
 
 /* Counts a message that the entry with this term and index publishes, and returns its position.
@@ -85,3 +86,5 @@ struct relay_position relay_number_message(struct shard_state *state, uint64_t t
 void relay_acknowledgement_put(const struct shard_id *id, uint64_t serial, struct buffer *entry);
 /* The apply of that entry. It ignores what is malformed. */
 void relay_entry_acknowledge(struct storages *storages, struct bytes entry);
+/* The apply of SHARD_ENTRY_RELAY_SKIP, with its term and index. It ignores what is malformed. */
+void relay_entry_skip(struct storages *storages, struct bytes entry, uint64_t term, uint64_t index);

@@ -42,6 +42,7 @@ enum shard_entry_kind {
     /* relay_entry.h; not for shard_entry_apply() */
     SHARD_ENTRY_RELAY_GAP = 35,
     SHARD_ENTRY_RELAYED,
+    SHARD_ENTRY_RELAY_SKIP,
 
     /* balance_entries.h */
     SHARD_ENTRY_GOAL = 40, /* a drained shard's id or zeros, and the next goal with a size (4) */

@@ -168,6 +168,7 @@ void subscriptions_run_early(struct replica *replica, struct command_call *call,
     if (replica->early == NULL) replica->early = storages_create(replica->config.hash_seed);
     call->storages = replica->early;
     storages_run(call);
+    replica->has_published_early |= call->command->id == ID_PUBLISH;
     struct letter letter;
     while (outbox_take(storages_outbox(replica->early), &letter)) {
         struct session *session = replica_find_session(replica, letter.client);

@@ -358,6 +358,20 @@ enum error relay_receive_packet(struct replica *replica, struct bytes body) {
     return ERROR_NONE;
 }
 
+/* Makes all other shards disconnect their subscribers. False if it has to be tried again. */
+static bool propose_skip(struct replica *replica, struct relay_position used) {
+    struct shard_relay *relay = replica->shard_relay;
+    if (storages_level(replica->storages) < LEVEL_OF_LASTING_RELAY) return true;
+    if (relay->logged_index > replica->applied_index ||
+        replica->applied_index < raft_commit_index(replica->raft))
+        return false;
+    struct buffer entry = {0};
+    wire_put_u8(&entry, SHARD_ENTRY_RELAY_SKIP);
+    relay_position_put(used, &entry);
+    relay->logged_index = shards_propose_buffer(replica, &entry);
+    return relay->logged_index != 0;
+}
+
 static bool take_answer(struct replica *replica, const struct shard_envelope *envelope) {
     struct wire wire = {.rest = envelope->body};
     uint64_t ticket = wire_u64(&wire) & ~(TICKET_COUNTS | TICKET_GAP);
@@ -367,8 +381,16 @@ static bool take_answer(struct replica *replica, const struct shard_envelope *en
     struct shard_relay *relay = relay_open(replica);
     struct relay_peer *peer = relay_peer(replica, envelope->sender);
     struct outgoing *out = &peer->out;
-    if (wire.is_malformed || !relay_counts_merge(&out->counts, wire.rest)) return false;
-    if (done.term > relay->term) return true; /* This node no longer leads. */
+    if (wire.is_malformed) return false;
+    /* The other shard knows messages that this one does not. Either this node no longer leads, or
+     * its shard has started from old directories, and its new messages look like duplicates. */
+    const struct shard_record *own = record_of(replica, SHARD_SELF);
+    bool has_published = own->relay_term >= relay->term;
+    if (has_published ? relay_is_after(done, relay_delivered(own)) : done.term > relay->term) {
+        if (has_published) (void)propose_skip(replica, done);
+        return true;
+    }
+    if (!relay_counts_merge(&out->counts, wire.rest)) return false;
     enqueue_open_segment(replica);
 
     /* Each repetition would hold up the link, and the later messages until they expire. */
@@ -435,7 +457,9 @@ void relay_tend(struct replica *replica) {
         relay_destroy(replica);
         return;
     }
-    if (replica->shard_relay == NULL && state->records[SHARD_SELF].relay_serial == 0) return;
+    bool owes_skip = replica->has_published_early && !replica->has_skipped_early_messages;
+    if (replica->shard_relay == NULL && state->records[SHARD_SELF].relay_serial == 0 && !owes_skip)
+        return;
     struct shard_relay *relay = relay_open(replica);
     shards_note_term(replica);
     enqueue_open_segment(replica);
@@ -445,6 +469,8 @@ void relay_tend(struct replica *replica) {
         if (replica->leading) relay_tend_incoming(replica, peer);
         if (shards_are_led(replica)) tend_outgoing(replica, (uint8_t)i, &peer->out);
     }
+    if (UNLIKELY(owes_skip) && shards_are_led(replica))
+        replica->has_skipped_early_messages = propose_skip(replica, (struct relay_position){0});
     if (shards_are_led(replica)) log_acknowledgements(replica);
     if (relay->waiting.size > 0) relay_complete_replies(replica, counted_serial(replica));
 }

@@ -64,7 +64,7 @@ struct shard_relay {
     struct segment *open;   /* takes the messages of this iteration; not in the queue yet */
     struct segment *newest; /* NULL: the queue is empty */
     uint64_t end_offset;
-    uint64_t logged_index, unlogged_us; /* the last RELAYED entry; since when another is due */
+    uint64_t logged_index, unlogged_us; /* the last own entry; since when a RELAYED is due */
     struct buffer waiting;              /* u64 ids of the sessions that have awaited_counts */
     struct relay_peer peers[SHARD_RECORDS_MAX]; /* by the index of the record */
 };

@@ -167,6 +167,8 @@ void relay_apply(struct replica *replica, struct bytes entry) {
         deliver_batch(replica, entry);
     else if (entry.data[0] == SHARD_ENTRY_RELAYED)
         relay_entry_acknowledge(replica->storages, entry);
+    else if (entry.data[0] == SHARD_ENTRY_RELAY_SKIP)
+        relay_entry_skip(replica->storages, entry, replica->applied_term, replica->applied_index);
     else
         relay_end_subscribers(replica);
 }

@@ -487,6 +487,7 @@ struct replica {
     uint32_t pause_seen;    /* the newest CLIENT PAUSE that the open batch was looked through for */
     uint64_t memory_index;  /* the index applied when memory was looked at for a refusal */
     struct storages *early; /* of subscriptions.c, while the log is read; else NULL */
+    bool has_published_early;             /* there, so that no other shard has got the message */
     const struct shard_member *successor; /* replica_redirect_clients(), or NULL */
 
     /* Written by: session/driver_checks.c */
@@ -544,6 +545,7 @@ struct replica {
     struct shard_links *shard_links;
     struct shard_relay *shard_relay;
     uint64_t relay_serial; /* of the last message below LEVEL_OF_LASTING_RELAY (relay.c) */
+    bool has_skipped_early_messages;
 
     /* Written by: remote/, apply/remote.c, state/replica_state.c */
     struct remote *remote; /* serves the gateways of all shards */

@@ -101,3 +101,16 @@ def test_shard_of_one_node():
         held.unlink()
         await_fact(lambda: not shards.is_error(shards.do(node, "PUBLISH", "news", "late")), "PUBLISH afterwards")
         expect(subscriber.read(), ["message", "news", "late"], "the first message")
+
+
+def test_shard_of_one_node_without_the_directive():
+    """It cannot know that it is a shard before it has read its log."""
+    with shards.Shards(build.SERVER, [1, 1]) as ((node,), (other,)):
+        subscriber = Connection(other)
+        expect(subscriber.ask("SUBSCRIBE news"), ["subscribe", "news", 1], "the subscription")
+        at = node.command.index("--cluster-enabled")
+        del node.command[at:at + 2]
+        held = restart_and_hold(node)
+        expect(shards.do(node, "PUBLISH", "news", "early"), 0, "PUBLISH while it loads")
+        held.unlink()
+        check(subscriber.ends(), "the subscriber that has missed it is disconnected")

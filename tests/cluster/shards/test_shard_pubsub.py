@@ -1,5 +1,6 @@
 """Pub/sub with several shards, on real processes: the relay of PUBLISH through leader failures, and sharded channels
 whose slot moves. tests/unit/shards/test_shard_pubsub.c covers lost messages and the limits."""
+import shutil
 import signal
 
 import pytest
@@ -115,6 +116,32 @@ def test_subscriber_is_disconnected_in_place_of_a_gap():
             reader = subscribe(b[0].standalone, "SUBSCRIBE", "news")
             publish(writer, ["again"])
             expect(receive(reader, 1), ["again"], "a new subscription")
+
+
+@pytest.mark.parametrize("lost_terms", [1, 3])
+def test_shard_that_starts_from_an_old_directory(lost_terms):
+    """The other shard has seen the numbers of its next messages before."""
+    with shards.Shards(build.SERVER, [1, 1], standalone=True) as (a, b):
+        def restart_and_publish(texts):
+            a.restart()
+            with Connection(a[0].standalone) as writer:
+                return publish(writer, texts)
+
+        reader = subscribe(b[0].standalone, "SUBSCRIBE", "news")
+        a[0].kill()
+        copy = shutil.copytree(a[0].directory, a[0].directory + ".old")
+        for _ in range(lost_terms):
+            expect(restart_and_publish(numbers(0, 20)), {1}, "PUBLISH after the copy")
+            expect(receive(reader, 20), numbers(0, 20), "its messages")
+            a[0].kill()
+        shutil.rmtree(a[0].directory)
+        shutil.move(copy, a[0].directory)
+        expect(restart_and_publish(["missed"]), {0}, "the count of a message that is not delivered")
+        check(reader.ends(), "the connection ends")
+        reader = subscribe(b[0].standalone, "SUBSCRIBE", "news")
+        a[0].kill()
+        expect(restart_and_publish(["again"]), {1}, "PUBLISH in the next term")
+        expect(receive(reader, 1), ["again"], "a new subscription")
 
 
 @pytest.mark.parametrize("threads", [1, 2])

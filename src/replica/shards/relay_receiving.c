@@ -25,6 +25,14 @@ static bool concerns_subscribers(struct replica *replica, struct relay_batch bat
     return false;
 }
 
+/* A change of users does not wait for a forgotten shard, which learns of it only from a report. */
+static bool has_outdated_users(const struct replica *replica, uint8_t index) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    const struct shard_record *sender = &state->records[index];
+    return shard_is_forgotten(sender) &&
+           catalog_version_compare(sender->status.catalog_content, state->catalog.head.content) < 0;
+}
+
 /* The limits of the disk apply as they do to a batch of commands. */
 static bool propose(struct replica *replica, struct relay_peer *peer,
                     const struct relay_batch *batch, bool has_gap) {
@@ -55,7 +63,10 @@ static void accept(struct replica *replica, struct relay_peer *peer, struct rela
     struct relay_position last = {batch.first.term, batch.first.serial + batch.count - 1};
     relay_batch_skip(&batch, in->accepted);
     if (concerns_subscribers(replica, batch, has_gap)) {
-        if (!propose(replica, peer, &batch, has_gap)) return;
+        bool is_dropped = has_outdated_users(replica, in->request.sender);
+        if (is_dropped) batch.count = 0;
+        if (is_dropped && storages_level(replica->storages) < LEVEL_OF_LASTING_RELAY) return;
+        if (!propose(replica, peer, &batch, has_gap || is_dropped)) return;
     } else if ((has_gap || batch.count > 0) && !is_at_read_index) {
         relay_position_put(batch.first, &in->held);
         buffer_append_bytes(&in->held, batch.messages);
@@ -64,12 +75,6 @@ static void accept(struct replica *replica, struct relay_peer *peer, struct rela
     }
     if (relay_is_after(last, in->accepted)) in->accepted = last;
     in->owes_answer = true;
-}
-
-/* A change of users does not wait for a forgotten shard, which learns of it only from a report. */
-static bool has_outdated_users(const struct shard_state *state, const struct shard_record *sender) {
-    return shard_is_forgotten(sender) &&
-           catalog_version_compare(sender->status.catalog_content, state->catalog.head.content) < 0;
 }
 
 bool relay_take_batch(struct replica *replica, const struct shard_envelope *envelope) {
@@ -82,9 +87,7 @@ bool relay_take_batch(struct replica *replica, const struct shard_envelope *enve
     struct incoming *in = &peer->in;
     const struct shard_state *state = storages_shards(replica->storages);
     const struct shard_record *sender = &state->records[envelope->sender];
-    if (!relay_accepts(replica->storages, sender) || has_outdated_users(state, sender) ||
-        in->held.size > 0)
-        return true;
+    if (!relay_accepts(replica->storages, sender) || in->held.size > 0) return true;
     if (relay_is_after(relay_delivered(sender), in->accepted))
         in->accepted = relay_delivered(sender);
     in->owes_answer = false;

@@ -604,7 +604,7 @@ Test(relay, a_forgotten_shard_relays_nothing_after_a_change_of_users_that_it_has
     box.is_cut[B] = false;
     shard_box_run(&box, 12 * SECOND);
     EXPECT(received(reader), "");
-    cr_expect_eq(statistics_of(B)->publish_relay_dropped, 1);
+    cr_expect(is_disconnected(reader));
     end();
 }
 

@@ -443,7 +443,7 @@ static void run_program(struct engine *engine) {
     variables_begin(engine);
     int count = push_program(lua, run);
     int failed = lua_pcall(lua, count, 1, 1);
-    if (UNLIKELY(engine->watched != NULL) && !failed) variables_check_upvalues(engine);
+    if (!failed) variables_check(engine);
     note_end(engine, failed ? ENGINE_FAILED : ENGINE_DONE);
     if (failed)
         reply_uncaught(engine, run);

@@ -132,7 +132,7 @@ static int call_command(lua_State *lua, bool raises) {
     bool has_limits = engine_has_limits(engine);
     if (!has_limits) library_charge(lua, CALL_UNITS + count);
     CHECK(engine->run != NULL); /* A library finds no such function while it is loaded. */
-    if (UNLIKELY(engine->watched != NULL)) variables_check_upvalues(engine);
+    variables_check(engine);
     const char *problem = take_arguments(lua, engine, count);
     if (problem != NULL) {
         values_push_error(lua, problem, strlen(problem));

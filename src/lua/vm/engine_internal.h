@@ -14,12 +14,14 @@
 
 /* What the C code finds again in an image: numbers in Lua's registry. */
 enum engine_slot {
-    SLOT_GLOBALS = 1, /* the table behind what programs see as _G */
-    SLOT_PROGRAM,     /* the compiled text, a function */
-    SLOT_ON_ERROR,    /* adds to an error where it came from */
-    SLOT_BALLAST,     /* engine.c */
-    SLOT_FUNCTIONS,   /* of a library: by name */
-    SLOT_NUMBERS,     /* of a library, or nil: variables.c */
+    SLOT_GLOBALS = 1,    /* the table behind what programs see as _G */
+    SLOT_PROGRAM,        /* the compiled text, a function */
+    SLOT_ON_ERROR,       /* adds to an error where it came from */
+    SLOT_BALLAST,        /* engine.c */
+    SLOT_FUNCTIONS,      /* of a library: by name */
+    SLOT_NUMBERS,        /* of a library, or nil: variables.c */
+    SLOT_ASSIGNED_TABLE, /* variables.c */
+    SLOT_ASSIGNED_KEY,
 };
 
 struct engine {
@@ -52,6 +54,9 @@ struct engine {
     struct buffer reply, args;        /* of redis.call; args: struct bytes */
     struct buffer numbers;            /* texts of arguments that were numbers */
     const struct table_head *watched; /* variables.c: SLOT_NUMBERS; or NULL */
+    /* variables.c: the number in a table that was last assigned to, until it has been compared */
+    const struct table_head *assigned_table;
+    struct value assigned_key, assigned_number;
     const char *changed_name; /* variables.c: of the number that has ended the run; or NULL */
 };
 
@@ -138,9 +143,9 @@ uint64_t costs_table_room(lua_State *lua, int at);
 void variables_fix_numbers(lua_State *lua);
 void variables_begin(struct engine *engine); /* a run */
 /* These end the run with ENGINE_FAILED if it changes such a number. The first precedes every
- * assignment to a table with MARK_OF_LOAD. The second requires engine->watched. */
+ * assignment to a table with MARK_OF_LOAD. The second precedes a command and the reply. */
 void variables_check_field(lua_State *lua, struct table_head *table, const struct value *key);
-void variables_check_upvalues(struct engine *engine);
+void variables_check(struct engine *engine);
 void variables_reply_error(const struct engine *engine);
 
 /* --- values.c --- */

@@ -79,7 +79,7 @@ void variables_fix_numbers(lua_State *lua) {
 /* --- in a run --------------------------------------------------------------------------------- */
 
 void variables_begin(struct engine *engine) {
-    engine->watched = NULL;
+    engine->watched = engine->assigned_table = NULL;
     if (!engine->run->program.is_library || engine->config.level < LEVEL_OF_FIXED_NUMBERS) return;
     lua_rawgeti(engine->lua, LUA_REGISTRYINDEX, SLOT_NUMBERS);
     engine->watched = lua_topointer(engine->lua, -1);
@@ -122,11 +122,37 @@ static bool is_sorting(lua_State *lua) {
            (uintptr_t)function->prototype == (uintptr_t)engine_of(lua)->sort;
 }
 
+/* It compares bits, so that a NaN equals itself. */
+static bool is_same_number(const struct value *now, const struct value *before) {
+    return now != NULL && now->type == LUA_TNUMBER && load_u64(&now->as) == load_u64(&before->as);
+}
+
+static void check_assigned_field(struct engine *engine) {
+    const struct table_head *table = engine->assigned_table;
+    const struct value *key = &engine->assigned_key;
+    engine->assigned_table = NULL;
+    if (table != NULL && !is_same_number(lookups_find(table, key), &engine->assigned_number))
+        fail(engine, key->type == LUA_TSTRING ? (const char *)(key->as.string + 1) : NULL);
+}
+
+static void keep_alive(lua_State *lua, enum engine_slot slot, struct value value) {
+    *thread_of(lua)->top++ = value;
+    lua_rawseti(lua, LUA_REGISTRYINDEX, (int)slot);
+}
+
+/* The new value is not known yet, and `t.n = t.n or 1` changes nothing. So it is compared later. */
 void variables_check_field(lua_State *lua, struct table_head *table, const struct value *key) {
+    struct engine *engine = engine_of(lua);
+    check_assigned_field(engine);
     if (is_sorting(lua)) return;
     const struct value *value = lookups_find(original_of(lua, table), key);
-    if (value != NULL && value->type == LUA_TNUMBER)
-        fail(engine_of(lua), key->type == LUA_TSTRING ? (const char *)(key->as.string + 1) : NULL);
+    if (value == NULL || value->type != LUA_TNUMBER) return;
+    const struct value *present = lookups_find(table, key); /* A sort may have moved it. */
+    engine->assigned_table = table;
+    engine->assigned_key = *key;
+    engine->assigned_number = present != NULL && present->type == LUA_TNUMBER ? *present : *value;
+    keep_alive(lua, SLOT_ASSIGNED_TABLE, (struct value){.as.pointer = table, .type = LUA_TTABLE});
+    keep_alive(lua, SLOT_ASSIGNED_KEY, *key);
 }
 
 static const struct value *watched_at(const struct engine *engine, uint32_t index) {
@@ -134,17 +160,16 @@ static const struct value *watched_at(const struct engine *engine, uint32_t inde
                         &(struct value){.as.number = index + 1, .type = LUA_TNUMBER});
 }
 
-/* It compares bits, so that a NaN equals itself. */
-void variables_check_upvalues(struct engine *engine) {
-    for (uint32_t i = 0;; i += WATCHED_SIZE) {
+void variables_check(struct engine *engine) {
+    check_assigned_field(engine);
+    for (uint32_t i = 0; engine->watched != NULL; i += WATCHED_SIZE) {
         const struct value *entry = watched_at(engine, i + WATCHED_FUNCTION);
         if (entry == NULL || entry->type == LUA_TNIL) return;
         const struct closure_head *function = entry->as.pointer;
         int position = (int)watched_at(engine, i + WATCHED_POSITION)->as.number;
         const struct value *now = function->upvalues[position]->value;
         const struct prototype_head *prototype = function->prototype;
-        if (now->type != LUA_TNUMBER ||
-            load_u64(&now->as) != load_u64(&watched_at(engine, i + WATCHED_NUMBER)->as))
+        if (!is_same_number(now, watched_at(engine, i + WATCHED_NUMBER)))
             fail(engine, (const char *)(prototype->upvalue_names[position] + 1));
         engine_charge(engine, WATCHED_SIZE);
     }

@@ -99,7 +99,7 @@ const struct cost_case command_cases[] = {
     {"persist $m"},
     {"object encoding hash"},
     {"object refcount str"},
-    {"object idletime str"},
+    {"object idletime missing"},
     {"object freq missing"},
     {"object help"},
     {"memory usage text"},

@@ -287,6 +287,8 @@ static bool receive(struct replica *replica, struct shard_envelope *envelope) {
         if (state->claims.is_joining) return true;
         envelope->sender = shard_state_find(state, &envelope->from);
         if (envelope->sender == SHARD_SELF) return true;
+        if (UNLIKELY(replica_shard_expectation(replica) != NULL) && state->record_count > 1)
+            shards_links(replica)->expectation = (struct shard_expectation){0};
     }
     if (kind == MESSAGE_REMOTE)
         return envelope->sender == SHARD_NOBODY ||

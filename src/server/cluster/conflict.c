@@ -100,7 +100,8 @@ static void describe(const struct server *server, char error[static CONFLICT_ERR
         snprintf(error, CONFLICT_ERROR_SIZE,
                  CODE "%s:%u expects another shard at this address: start that shard from its old "
                       "data directories or, if they are lost, run CLUSTER FORGET %s FORCE "
-                      "there (add VACANT to restore a backup), and then CLUSTER MEET %s %u here",
+                      "there (add VACANT to restore a backup), and then CLUSTER MEET %s %u here; "
+                      "if that cluster is no longer needed, stop it and restart this node",
                  expected->by.host, expected->by.port, id, expected->by.host, expected->by.port);
     }
 }

@@ -470,7 +470,7 @@ return redis.sha1hex('')
 
 section("functions", "FCALL", rf"""
 FUNCTION FLUSH
-{library("local n=0 redis.register_function('f',function(k,a) n=1 return {k[1] or 'none',a[1] or 'none',#k,#a} end)")}
+{library("local n redis.register_function('f',function(k,a) n=1 return {k[1] or 'none',a[1] or 'none',#k,#a} end)")}
 FCALL f 1 x y z
 FCALL F 0
 FCALL_RO f 0

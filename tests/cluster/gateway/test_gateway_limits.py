@@ -75,10 +75,12 @@ def test_small_process(directory):
             read = ("SRANDMEMBER", tag, -180)
             check(client.do(*read).startswith("-OOM"), "a large read")
             client.do("RPUSH", tag + "jobs", "job")
-            for large in read, ("EVAL", "return redis.call('SRANDMEMBER', KEYS[1], -60)", 1, tag):
-                commands = [("MULTI",), ("LMOVE", *[tag + "jobs"] * 2, "LEFT", "LEFT"), large, ("EXEC",)]
-                job, error = [client.do(*command) for command in commands][-1]
-                expect([job, error[0]], ["job", "-"], "a large read in the log")
+            move = ("LMOVE", tag + "jobs", tag + "taken", "LEFT", "LEFT")
+            script = ("EVAL", "return redis.call('SRANDMEMBER', KEYS[1], -60)", 1, tag)
+            aborted = [client.do(*command) for command in (("MULTI",), move, script, ("EXEC",))][-1]
+            expect(aborted.split()[0], "-EXECABORT", "a stopped script")
+            job, error = [client.do(*command) for command in (("MULTI",), move, read, ("EXEC",))][-1]
+            expect([job, error[0]], ["job", "-"], "a large read in the log")
             expect(client.ask(f"SCARD {tag}"), 1, "the shard still serves")
 
 

@@ -299,6 +299,7 @@ static void delete_item(struct storages *storages, uint8_t db, struct item *item
 static void note_expired(struct storages *storages, uint8_t db, const struct item *item,
                          enum change_cause cause) {
     storages->statistics.expired_keys++;
+    storages->unit.has_expiry = true;
     keyspace_announce(storages, &(struct key_change){.cause = cause,
                                                      .db = db,
                                                      .key = item_key_span(item),

@@ -145,6 +145,7 @@ int64_t field_schedule_next_ms(const struct storages *storages) {
 void field_schedule_note_expired(struct storages *storages, uint8_t db, struct item *item,
                                  struct expired_fields expired, struct subkeys *names) {
     storages->statistics.expired_fields += expired.count;
+    storages->unit.has_expiry |= expired.count > 0;
     keyspace_announce(storages, &(struct key_change){.cause = CHANGE_FIELD_EXPIRY,
                                                      .db = db,
                                                      .key = item_key_span(item),

@@ -12,7 +12,7 @@ struct unit_progress {
     bool has_messages;  /* it has sent something that a stop must take back */
     bool has_program;   /* the running command has started a script, which reports its own limits */
     bool has_error;     /* the reply of that script already names the limit */
-    uint64_t expired;   /* the number of expired keys and fields when it began */
+    bool has_expiry;    /* a key or field has expired since it began */
     uint64_t publishes; /* the held messages for the relay */
     /* Node-local: */
     uint64_t first_letters, first_offset; /* of the outbox and of the replication stream */

@@ -60,13 +60,8 @@ void whole_unit_forward(struct storages *storages, enum forward_kind kind, struc
 
 /* --- the unit --------------------------------------------------------------------------------- */
 
-static uint64_t count_expired(const struct storages *storages) {
-    return storages->statistics.expired_keys + storages->statistics.expired_fields;
-}
-
 void whole_unit_begin(struct storages *storages) {
     storages->unit = (struct unit_progress){.is_open = true,
-                                            .expired = count_expired(storages),
                                             .first_letters = storages->outbox.count,
                                             .first_offset = storages->effects.state.offset};
 }
@@ -75,8 +70,7 @@ bool whole_unit_end(struct storages *storages) {
     struct unit_progress *unit = &storages->unit;
     bool is_stopped = unit->stop != UNIT_NOT_STOPPED;
     /* The events of an expiry must be sent, and cannot be told apart from the unit's own. */
-    if (UNLIKELY(is_stopped) && unit->has_messages && count_expired(storages) != unit->expired)
-        unit->has_changed = true;
+    if (UNLIKELY(is_stopped) && unit->has_messages && unit->has_expiry) unit->has_changed = true;
     bool is_silenced = is_stopped && (unit->has_changed || unit->has_messages);
     if (UNLIKELY(unit->messages.size > 0))
         release(storages->emitter, &unit->messages, !is_silenced);

@@ -120,6 +120,19 @@ def test_transaction_through_a_gateway():
         expect([value, rollbacks(groups[1])], [2, [1]], "the key and the rollbacks")
 
 
+def test_statistics_that_one_node_resets():
+    """An expiry inside the transaction would need a rollback. Under WATCH, the reset runs inside it."""
+    with nodes.Cluster(build.SERVER, 3, nodes.CALM) as members:
+        client = Connection(members[0])
+        client.ask("SET short 1 PX 1")
+        await_fact(lambda: client.info("expired_keys") == "1", "the key expires")
+        commands = [["WATCH", "a"], ["MULTI"], ["PUBLISH", "news", "x"], ["CONFIG", "RESETSTAT"],
+                    ["EVAL", "return ('x'):rep(2e9)", 0], ["EXEC"], ["INCR", "n"]]
+        check(pipeline(client, commands)[-2].endswith("it wrote nothing"), "the transaction is stopped")
+        check(nodes.equal_states(members), "the states are equal")
+        expect(rollbacks(members), [0] * 3, "the rollbacks")
+
+
 def test_without_a_log():
     with nodes.Cluster(build.SERVER, 1, ["--raft-log", "no"]) as (node,):
         node.do("SET", "a", 1)

@@ -205,6 +205,7 @@ void apply_end_whole_unit(struct apply *apply, struct session *session, struct r
     }
     apply->is_cut = true;
     apply->undos.size = apply->unit.undos_mark; /* Its pops return with the rollback. */
+    replica_release_dismissed_followers(replica);
     replica_learn_decision(
         replica,
         &(struct skip){.position = position_of(apply), .kind = SKIP_STOPPED, .stop = stop});

@@ -206,6 +206,17 @@ void replica_release_followers(struct replica *replica) {
     }
 }
 
+void replica_release_dismissed_followers(struct replica *replica) {
+    const struct waiters *followers = storages_followers(replica->storages);
+    for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
+        struct session *session = table_at(replica->sessions, i);
+        struct bytes key;
+        if (session->is_parked && session->follows &&
+            !waiters_first_key(followers, 0, session->id, &key))
+            release(replica, session, "UNBLOCKED by a transaction that was rolled back", false);
+    }
+}
+
 /* --- the end of a wait --------------------------------------------------------------------------
  */
 

@@ -351,6 +351,9 @@ void session_stop_following(struct replica *replica, struct session *session);
 /* Ends what has lasted long enough; when that is due next, by this node's clock. */
 void replica_tend_followers(struct replica *replica);
 void replica_release_followers(struct replica *replica); /* This node learns nothing any more. */
+/* For those that a stopped transaction has unblocked. No rollback restores their node-local wait,
+ * and their answers were dropped with its other letters. */
+void replica_release_dismissed_followers(struct replica *replica);
 uint64_t replica_followers_deadline_us(const struct replica *replica);
 /* waiters_answers.begin: the answer is written to session->answer. */
 struct waiter_answer replica_begin_answer(void *replica, const struct waiter_client *client);

@@ -133,6 +133,20 @@ def test_statistics_that_one_node_resets():
         expect(rollbacks(members), [0] * 3, "the rollbacks")
 
 
+@pytest.mark.parametrize("line", ["CLIENT UNBLOCK {}", "ACL SETUSER reader resetkeys"], ids=["unblock", "permission"])
+def test_stream_reader_that_the_transaction_has_unblocked(line):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
+        client, reader = Connection(node), Connection(node)
+        client.ask("ACL SETUSER reader on nopass ~* +@all")
+        reader.ask("AUTH reader any")
+        words = line.format(reader.ask("CLIENT ID")).split()
+        reader.send("XREAD", "BLOCK", 0, "STREAMS", "s", "$")
+        await_fact(lambda: client.info("blocked_clients") == "1", "the reader waits")
+        pipeline(client, [["MULTI"], words, ["EVAL", HOG, 0], ["EXEC"]])
+        check(reader.read().startswith("-UNBLOCKED"), "the reader gets a reply")
+        expect(reader.ask("XLEN s"), 0, "its next command")
+
+
 def test_without_a_log():
     with nodes.Cluster(build.SERVER, 1, ["--raft-log", "no"]) as (node,):
         node.do("SET", "a", 1)

@@ -240,6 +240,7 @@ static bool prepare(struct recovery *recovery) {
         return false;
     if (recovery_files_are_pending()) return true;
     if (!replay_intact_log(recovery)) return false;
+    replay_return_loans(recovery->replay.replay);
     describe(recovery);
     return check_confirmation(recovery) && write_new_files(recovery);
 }

@@ -145,6 +145,9 @@ def test_backups_contain_lent_jobs(directory):
         expect_in_redis(exported)
         run_server("--convert-dump", dump, converted, "--for", "redis-7.0")
         expect_in_redis(converted)
+        preview = subprocess.run([build.SERVER, "--dir", leader.directory, "--recover"], capture_output=True, text=True,
+                                 check=False).stdout
+        check(" has 1 key" in preview, f"a recovery counts the queue: {preview}")
         with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as client:
             expect(Admin.of([node]).run("restore", dump, "--yes").returncode, 0, "the restore")
             expect(client.ask("LRANGE {q} 0 -1"), JOBS, "the restored queue")

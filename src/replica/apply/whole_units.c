@@ -21,6 +21,7 @@ struct outline {
     uint64_t commands; /* a bit for each kind, except scripts */
     uint64_t script;   /* the highest hash of their names */
     bool subscribes;
+    bool may_administer; /* it has a write without keys, such as a change of users */
 };
 
 static void add_record(struct outline *outline, const struct replica *replica,
@@ -29,6 +30,8 @@ static void add_record(struct outline *outline, const struct replica *replica,
     if (command == NULL) return;
     outline->subscribes |= (command->flags & COMMAND_SUBSCRIBES) != 0;
     if ((command->flags & COMMAND_SCRIPTED) == 0 || record->count == 0) {
+        outline->may_administer |= command->place == COMMAND_LOG && command->key_flags == NULL &&
+                                   (command->flags & COMMAND_PUBSUB) == 0;
         outline->commands |= 1ULL << hash_chain(0, record->id) % 64;
         return;
     }
@@ -209,5 +212,5 @@ void apply_end_whole_unit(struct apply *apply, struct session *session, struct r
     replica_learn_decision(
         replica,
         &(struct skip){.position = position_of(apply), .kind = SKIP_STOPPED, .stop = stop});
-    replica_begin_rollback(replica, apply->unit.digest);
+    replica_begin_rollback(replica, apply->unit.digest, outline_of(apply).may_administer);
 }

@@ -59,7 +59,9 @@ struct verdict check_unavailable_node(struct replica *replica, const struct comm
                                  "(see RAFT STATUS): not executed";
     if (replica->config.is_witness) return check_witness(replica, command);
     if (replica_rolls_back(replica) && replica->state == REPLICA_RUNNING && !replica->is_removed)
-        return needs_no_data(command) ? verdict_run() : verdict_wait(REASON_UNAVAILABLE);
+        return needs_no_data(command) && !replica->rollback.holds_all
+                   ? verdict_run()
+                   : verdict_wait(REASON_UNAVAILABLE);
     bool has_data = !replica->is_removed && !replica->is_unloaded;
     if (has_data && (replica_is_halted(replica) || replica->availability.is_sidelined)) {
         if (needs_no_data(command)) return verdict_run();

@@ -9,6 +9,7 @@
  *
  * One wait serves all commands that its client has sent so far. */
 #include "src/replica/session/session_internal.h"
+#include "storages/core/cluster/shard_state.h"
 #include "storages/core/keyspace/publish.h"
 
 /* --- what a publisher waits for --------------------------------------------------------------- */

@@ -7,11 +7,12 @@
 #include "src/replica/snapshot/snapshot_internal.h"
 #include "storages/core/units/whole_unit.h"
 
-void replica_begin_rollback(struct replica *replica, uint64_t digest) {
+void replica_begin_rollback(struct replica *replica, uint64_t digest, bool holds_all) {
     CHECK(!replica->is_unloaded);
     replica->is_unloaded = true;
     replica->rollback.phase = ROLLBACK_WAITS;
     replica->rollback.digest = digest;
+    replica->rollback.holds_all = holds_all;
     replica->rollback.began_us = replica->now.now_us;
     replica->statistics.rollbacks++;
 }

@@ -185,7 +185,7 @@ void replica_replace_state(struct replica *replica, struct applied_state state);
 
 /* --- rollback.c ------------------------------------------------------------------------------- */
 /* In the apply: the state holds a part of a unit. `digest` is the rolling digest before that. */
-void replica_begin_rollback(struct replica *replica, uint64_t digest);
+void replica_begin_rollback(struct replica *replica, uint64_t digest, bool holds_all);
 /* The same for a unit that was omitted, so that a reload can be compared with the first run. */
 void replica_note_omitted(struct replica *replica, uint64_t digest);
 /* Returns true if it has freed the data. */

@@ -352,6 +352,7 @@ struct rollback {
         ROLLBACK_RELOADS,
         ROLLBACK_FAILED, /* the node goes on like any other that has no data */
     } phase;
+    bool holds_all;  /* even AUTH waits, because the unit may have changed users or settings */
     uint64_t digest; /* the rolling digest before the last unit that was stopped or omitted */
     uint64_t began_us, outage_us; /* of the last rollback */
     uint64_t proposed_index;      /* leader: of its last SKIP_STOPPED entry */

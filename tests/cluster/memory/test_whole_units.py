@@ -147,6 +147,16 @@ def test_stream_reader_that_the_transaction_has_unblocked(line):
         expect(reader.ask("XLEN s"), 0, "its next command")
 
 
+@pytest.mark.parametrize("change, question, wanted", [
+    ("ACL SETUSER new on >pw +@all", "AUTH new pw", "-WRONGPASS"),
+    ("CONFIG SET maxmemory-policy allkeys-lru", "CONFIG GET maxmemory-policy", "noeviction"),
+], ids=["user", "setting"])
+def test_configuration_of_a_stopped_transaction(change, question, wanted):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
+        replies = pipeline(Connection(node), [["MULTI"], change.split(), ["EVAL", HOG, 0], ["EXEC"], question.split()])
+        check(replies[-2].startswith("-EXECABORT") and wanted in str(replies[-1]), f"nothing is seen: {replies}")
+
+
 def test_without_a_log():
     with nodes.Cluster(build.SERVER, 1, ["--raft-log", "no"]) as (node,):
         node.do("SET", "a", 1)

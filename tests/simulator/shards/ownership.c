@@ -232,6 +232,7 @@ static void check_unowned(struct world *world) {
 
 void ownership_check(struct world *world, const struct node *node) {
     if (node->is_witness || world->coordinator->split.has_begun) return;
+    if (replica_rolls_back(node->replica)) return; /* Its state is being discarded. */
     if (world->coordinator->claims != NULL) {
         claims_check(world, node);
         return;

@@ -421,12 +421,13 @@ static void check_waiters(struct world *world, const struct node *node) {
 static void check_digest(struct world *world, struct node *node) {
     struct checks *checks = world->checks;
     uint64_t applied = replica_applied_index(node->replica);
-    /* The state with a part of a stopped unit is never used. */
-    if (node->is_witness || node->replica->rollback.phase != ROLLBACK_NONE) return;
-    if (applied != node->checked_applied) check_waiters(world, node);
-    node->checked_applied = applied;
+    if (node->is_witness) return;
     uint64_t now_ms = (uint64_t)storages_now_ms(replica_storages(node->replica));
     if (now_ms > world->log_ms) world->log_ms = now_ms;
+    /* A state with a part of a stopped unit is never used, but earlier commands saw its time. */
+    if (node->replica->rollback.phase != ROLLBACK_NONE) return;
+    if (applied != node->checked_applied) check_waiters(world, node);
+    node->checked_applied = applied;
     if (crashing_excuses_digest(node)) return;
     uint64_t digest = replica_digest(node->replica) | 1;
     checks->digests = grow(checks->digests, &checks->digest_capacity, applied, sizeof(uint64_t));

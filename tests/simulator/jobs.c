@@ -3,7 +3,7 @@
  * was lost together with its node, or with what that node knew of it. Who leaves by himself takes
  * nothing along: what reaches him afterwards is read all the same, and counts as taken.
  *
- * An element leaves a queue for good only through a record that the client's own node proposed
+ * An element finally leaves a queue only through a record that the client's own node proposed
  * while the client was connected. So a taker gets no token, and excuses none, if it was blocked,
  * and its node had proposed nothing since that could take one. */
 #include <stdio.h>

@@ -136,7 +136,7 @@ void session_cancel_take(struct replica *replica, struct session *session) {
             store_u16(at + 4, RECORD_DECLINE);
 }
 
-/* Whether a record of the batch may take an element for good on behalf of a blocked client: the
+/* Whether a record of the batch may finally take an element on behalf of a blocked client: the
  * RECORD_TAKE of this loan or, with loan 0, any command that may push. */
 static bool may_take(const struct replica *replica, const struct batch *batch, uint64_t loan) {
     if (batch == NULL) return false;

@@ -85,7 +85,7 @@ enum replica_planted {
                                             * cache what it showed them */
     REPLICA_PLANTED_SKIP_GONE = 1 << 6,    /* a node does not run XREADGROUP for a client that has
                                             * gone, since nobody hears the answer */
-    REPLICA_PLANTED_NO_LOANS = 1u << 31,   /* any origin's push serves a blocked client for good */
+    REPLICA_PLANTED_NO_LOANS = 1u << 31,   /* any origin's push serves a blocked client at once */
 };
 
 /* One command that was carried out for a client of this node. Lent for the call. */

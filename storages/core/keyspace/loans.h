@@ -55,7 +55,7 @@ struct loan *loans_lend(const struct command_call *call, struct deadline expiry,
 /* NULL if the origin has no such loan. */
 struct loan *loans_find(const struct loans *loans, uint64_t origin, uint64_t id);
 struct loan *loans_of_waiter(const struct loans *loans, uint64_t origin, uint64_t client);
-/* The elements are gone for good. Frees the loan. */
+/* The elements are never returned. Frees the loan. */
 void loans_take(struct storages *storages, struct loan *loan);
 void loans_recall(struct storages *storages, struct loan *loan);
 void loans_recall_origin(struct storages *storages, uint64_t origin);

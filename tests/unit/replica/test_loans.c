@@ -1,4 +1,4 @@
-/* test_loans.c: an element leaves its key for good only through a record of its client's node. */
+/* test_loans.c: an element finally leaves its key only through a record of its client's node. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 

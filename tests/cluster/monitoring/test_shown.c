@@ -131,6 +131,13 @@ Test(shown, tells_of_time_spent, .init = begin, .fini = end) {
     }
 }
 
+static bool shows_same_size(const char *human_field, const char *field) {
+    const char *text = text_of(0, human_field);
+    double unit = strchr(text, 'G') != NULL ? 1 << 30 : strchr(text, 'M') != NULL ? 1 << 20 : 1;
+    double shown = atof(text) * unit, exact = number(field);
+    return shown > exact * 0.9 && shown < exact * 1.1;
+}
+
 Test(shown, tells_of_memory, .init = begin, .fini = end) {
     static const char *const grows[] = {
         "used_memory",         "used_memory_rss",  "used_memory_peak",  "used_memory_dataset",
@@ -149,12 +156,8 @@ Test(shown, tells_of_memory, .init = begin, .fini = end) {
                                             {"used_memory_rss_human", "used_memory_rss"},
                                             {"used_memory_peak_human", "used_memory_peak"},
                                             {"total_system_memory_human", "total_system_memory"}};
-    for (size_t i = 0; i < COUNT_OF(people); i++) {
-        const char *text = text_of(0, people[i][0]);
-        double unit = strchr(text, 'G') != NULL ? 1 << 30 : strchr(text, 'M') != NULL ? 1 << 20 : 1;
-        double shown = atof(text) * unit, exact = number(people[i][1]);
-        cr_expect(shown > exact * 0.9 && shown < exact * 1.1, "%s", people[i][0]);
-    }
+    for (size_t i = 0; i < COUNT_OF(people); i++)
+        AWAIT(shows_same_size(people[i][0], people[i][1])); /* It may grow between two INFOs. */
     double pages = (double)sysconf(_SC_PHYS_PAGES), page = (double)sysconf(_SC_PAGESIZE);
     cr_expect_eq(number("total_system_memory"), pages * page);
 

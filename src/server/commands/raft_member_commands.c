@@ -13,6 +13,7 @@
 #include "src/server/cluster/own_address.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
+#include "src/server/os/clock.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers.h"
 
@@ -108,6 +109,7 @@ struct addition {
     int64_t timeout_ms;
     char uuid[IDENTITY_ID_SIZE]; /* zeros: it has not been seen */
     const char *trouble;         /* with who is there; NULL: none */
+    uint64_t probed_us;          /* when the probe behind these two began */
 };
 
 struct add_task {
@@ -115,6 +117,7 @@ struct add_task {
     struct addition addition;
     bool has_asked;
     struct replica_change asked; /* the latest change that it has opened */
+    uint64_t refused_us;         /* when the first change was refused; 0: none was */
 };
 
 static bool take_address(struct command_call *call, struct founding_address *address) {
@@ -202,6 +205,7 @@ static void look_there(struct command_call *call, struct addition *addition) {
     memset(addition->uuid, 0, sizeof(addition->uuid));
     addition->trouble = NULL;
     if (visit == NULL) return;
+    addition->probed_us = visit->began_us;
     if (visit->trouble[0] != '\0') addition->trouble = visit->trouble;
     for (uint32_t i = 0; i < visit->count; i++) {
         const struct address_probe_answer *answer = &visit->answers[i];
@@ -304,6 +308,13 @@ static const struct member *find_replacement(const struct add_task *add,
     return is_settled ? member : NULL;
 }
 
+/* The new node can join through another member, under another name, between two probes. The leader
+ * then cannot recognize it and refuses, so a refusal counts only after a later probe. */
+static bool is_refusal_final(struct add_task *add) {
+    if (add->refused_us == 0) add->refused_us = clock_us();
+    return add->addition.probed_us > add->refused_us;
+}
+
 /* The leader has to know which node is replaced, whichever member admits the new one. */
 static bool await_replacement(struct add_task *add, struct command_call *call) {
     const struct addition *addition = &add->addition;
@@ -317,7 +328,8 @@ static bool await_replacement(struct add_task *add, struct command_call *call) {
     struct replica_change_status status;
     if (!ask_for(add, call, &change, &status)) return true;
     /* A change that is done shows in this node's members soon. */
-    if (status.state != REPLICA_CHANGE_REFUSED && !is_over(call, addition)) return false;
+    bool is_refused = status.state == REPLICA_CHANGE_REFUSED && is_refusal_final(add);
+    if (!is_refused && !is_over(call, addition)) return false;
     const char *reason = status.reason;
     if (status.state == REPLICA_CHANGE_DONE)
         reply_integer(call->reply, status.id);

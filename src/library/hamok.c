@@ -45,6 +45,10 @@ struct hamok {
     char status[TEXT_SIZE], errors[TEXT_SIZE];
 };
 
+static bool starts_with(const char *text, const char *prefix) {
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
 /* --- starting --------------------------------------------------------------------------------- */
 
 static char installed_server[PATH_MAX];
@@ -102,6 +106,14 @@ static char **join(const char *const *const *lists, size_t count) {
     return joined;
 }
 
+/* The application's preloaded libraries may replace the allocator, which the node must measure. */
+static void drop_preloads(char **environment) {
+    char **kept = environment;
+    for (; *environment != NULL; environment++)
+        if (!starts_with(*environment, "LD_PRELOAD=")) *kept++ = *environment;
+    *kept = NULL;
+}
+
 /* Returns 0 or an error number, as do the next two functions. */
 static int choose_descriptors(posix_spawn_file_actions_t *actions, int channel) {
     int failure = posix_spawn_file_actions_adddup2(actions, channel, STDIN_FILENO);
@@ -152,6 +164,7 @@ static int run_server(struct hamok *node, const char *const *given) {
     char **environment = join((const char *const *[]){variables, (const char *const *)environ}, 2);
     int failure = arguments == NULL || environment == NULL ? ENOMEM : 0;
     if (node->channel < 0 || other_end < 0) failure = EMFILE;
+    if (failure == 0) drop_preloads(environment);
     if (failure == 0) failure = spawn(node, other_end, arguments, environment);
     free(environment);
     free(arguments);
@@ -160,10 +173,6 @@ static int run_server(struct hamok *node, const char *const *given) {
 }
 
 /* --- the node's state ------------------------------------------------------------------------- */
-
-static bool starts_with(const char *text, const char *prefix) {
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
 
 /* Returns false once the node has closed its end. */
 static bool read_messages(struct hamok *node) {

@@ -308,6 +308,14 @@ static bool should_detach(const struct server *server) {
     return false;
 }
 
+static bool check_allocator(struct buffer *error) {
+    if (memory_is_measured()) return true;
+    buffer_append_format(error, "another allocator has replaced jemalloc, so memory cannot be "
+                                "measured or limited: remove it from LD_PRELOAD or "
+                                "/etc/ld.so.preload for this program");
+    return false;
+}
+
 static bool load_config(struct server *server, int count, char **arguments, struct buffer *error) {
     struct config *config = &server->config;
     struct config_validator validator = user_validator_create();
@@ -407,7 +415,8 @@ int main(int count, char **arguments) {
     int status;
     server->report = -1;
     server->only_checks = take_option(&count, arguments, "--check-config");
-    if (!load_config(server, count - 1, arguments + 1, &error) || !start(server, &error)) {
+    if (!check_allocator(&error) || !load_config(server, count - 1, arguments + 1, &error) ||
+        !start(server, &error)) {
         tell_failure(server, buffer_bytes(&error));
         status = failure_status(server);
     } else if (server->only_checks) {

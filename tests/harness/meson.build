@@ -6,7 +6,7 @@ harness = declare_dependency(sources: files('harness.c', 'machine.c'), compile_a
 
 # A sanitizer's runtime must be the first library, so its builds have none of these.
 if get_option('b_sanitize') == 'none'
-  foreach name : ['failing_step', 'faulty_disk', 'killed_request', 'other_strtod',
+  foreach name : ['failing_step', 'faulty_disk', 'killed_request', 'other_allocator', 'other_strtod',
       'shifted_clock', 'slow_purge', 'stopped_clock', 'tracer']
     shared_library(name, f'preload/@name@.c')
   endforeach

@@ -80,6 +80,13 @@ static struct traffic read_traffic(void) {
                             jemalloc_figure("thread.deallocated")};
 }
 
+bool memory_is_measured(void) {
+    uint64_t before = read_traffic().allocated;
+    void *volatile block = malloc(1);
+    free(block);
+    return read_traffic().allocated > before;
+}
+
 static _Thread_local struct traffic traffic_at_refresh;
 
 static void jemalloc_refresh(void) {
@@ -255,6 +262,10 @@ const char *memory_allocator(void) {
 #undef TEXT_OF_EXPANDED
 }
 #else
+bool memory_is_measured(void) {
+    return true;
+}
+
 void memory_give_back_in_background(bool on) {
     (void)on;
 }

@@ -11,6 +11,9 @@ struct memory_usage {
     uint64_t resident_set;                /* by the kernel */
 };
 
+/* False if a preloaded library has replaced malloc(), so that the figures below omit the data. */
+bool memory_is_measured(void);
+
 uint64_t memory_used(void);            /* allocated or reserved (base/memory.h) */
 uint64_t memory_unused_in_slabs(void); /* see slabs.h; not part of memory_used() */
 /* Call after memory_used(). The part of it that is in chunks (base/chunk.h), or was allocated by a

@@ -280,7 +280,8 @@
     DIRECTIVE(EXIT_WITH_STDIN,                                                                     \
         "Shut down when standard input ends, so that the node ends with the application that "     \
         "started it. The input must be a pipe or a socket. The shutdown is that of SIGTERM, but "  \
-        "is never refused. A node that is stuck for 30 seconds exits with status 1.")              \
+        "is never refused. A node that is stuck for 30 seconds exits with status 1. SIGTERM and "  \
+        "SIGINT count only if the parent process sends them.")                                     \
     DIRECTIVE(SUPERVISED,                                                                          \
         "The service manager to notify when the server is ready. With auto, it is detected from "  \
         "the environment.")                                                                        \

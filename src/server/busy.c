@@ -107,7 +107,7 @@ static void look_at_signals(struct server *server) {
     for (size_t i = 0; i < COUNT_OF(numbers); i++) {
         if (sigismember(&pending, numbers[i]) != 1) continue;
         struct stop_options options = stop_options_of_signal(server, numbers[i]);
-        if (server_why_ignore_signal(server, options) == NULL) plan_exit(server, options);
+        if (server_why_ignore_signal(server, options, 0) == NULL) plan_exit(server, options);
     }
 }
 

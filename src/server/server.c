@@ -3,6 +3,7 @@
 #include "src/server/server.h"
 
 #include <signal.h>
+#include <sys/signalfd.h>
 #include <unistd.h>
 
 #include "base/memory.h"
@@ -84,7 +85,7 @@ struct event_loop {
     struct ev_check begin_watcher, read_watcher;
     struct ev_timer replica_timer;
     struct ev_io disk_watcher;
-    struct ev_signal signal_watchers[2], renew_watcher;
+    struct ev_io signal_watcher;
     uint64_t timer_deadline_us; /* what replica_timer is set to */
     struct ev_idle no_wait;     /* active: the replica has work at once, so poll must not block */
     bool owes_tick;             /* the last one came too late in its turn to be believed */
@@ -551,19 +552,16 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     init_process_reap();
 }
 
-static void on_signal(struct ev_loop *loop, struct ev_signal *watcher, int events) {
-    (void)loop;
-    (void)events;
-    struct server *server = watcher->data;
-    bool interrupts = watcher->signum == SIGINT;
-    struct stop_options options = stop_options_of_signal(server, watcher->signum);
+static void stop_on_signal(struct server *server, int number, pid_t sender) {
+    bool interrupts = number == SIGINT;
+    struct stop_options options = stop_options_of_signal(server, number);
     const char *name = interrupts ? "SIGINT" : "SIGTERM";
     if (stdin_watch_has_ended()) {
-        /* Ctrl-C signals the node and ends its application. That is one request, not two. */
+        /* An application may signal its node and then end. That is one request, not two. */
         if (server->stop_phase != STOP_NONE) return;
         name = "the end of standard input";
     }
-    const char *reason = server_why_ignore_signal(server, options);
+    const char *reason = server_why_ignore_signal(server, options, sender);
     if (reason != NULL) {
         log_line(&server->log, LOG_LEVEL_WARNING, "Not shutting down on %s: %s", name, reason);
         return;
@@ -573,12 +571,29 @@ static void on_signal(struct ev_loop *loop, struct ev_signal *watcher, int event
     server_stop(server, options);
 }
 
-/* Elsewhere it means: read your files again. */
-static void on_renewal(struct ev_loop *loop, struct ev_signal *watcher, int events) {
+static void on_signal(struct ev_loop *loop, struct ev_io *watcher, int events) {
     (void)loop;
     (void)events;
-    const struct server *server = watcher->data;
-    credentials_renew(server->credentials);
+    struct server *server = watcher->data;
+    struct signalfd_siginfo signal;
+    if (read(watcher->fd, &signal, sizeof(signal)) != sizeof(signal)) return;
+    if (signal.ssi_signo == SIGHUP)
+        credentials_renew(server->credentials);
+    else
+        stop_on_signal(server, (int)signal.ssi_signo, (pid_t)signal.ssi_pid);
+}
+
+/* Unlike libev's watchers, a signalfd names the sender. */
+static int open_signals(void) {
+    sigset_t signals;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGTERM);
+    sigaddset(&signals, SIGINT);
+    sigaddset(&signals, SIGHUP);
+    (void)pthread_sigmask(SIG_BLOCK, &signals, NULL);
+    int fd = signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC);
+    CHECK(fd >= 0);
+    return fd;
 }
 
 /* Behind the sockets' events, before the timers'. */
@@ -607,14 +622,10 @@ void event_loop_start(struct server *server) {
     double period_s = 1.0 / (double)CONFIG_NUMBER(&server->config, HZ);
     ev_timer_init(&server->cron_timer, on_cron, period_s, period_s);
     ev_io_init(&state->disk_watcher, on_disk, disk_descriptor(server->disk), EV_READ);
-    ev_signal_init(&state->signal_watchers[0], on_signal, SIGTERM);
-    ev_signal_init(&state->signal_watchers[1], on_signal, SIGINT);
-    ev_signal_init(&state->renew_watcher, on_renewal, SIGHUP);
+    ev_io_init(&state->signal_watcher, on_signal, open_signals(), EV_READ);
     state->end_watcher.data = state->begin_watcher.data = state->read_watcher.data = server;
     state->replica_timer.data = server->cron_timer.data = server;
-    state->disk_watcher.data = server;
-    state->signal_watchers[0].data = state->signal_watchers[1].data = server;
-    state->renew_watcher.data = server;
+    state->disk_watcher.data = state->signal_watcher.data = server;
     ev_set_priority(&state->begin_watcher, EV_MAXPRI);
     ev_set_priority(&state->disk_watcher, 1); /* sockets and disk before timers */
     ev_prepare_start(loop, &state->end_watcher);
@@ -622,9 +633,7 @@ void event_loop_start(struct server *server) {
     ev_check_start(loop, &state->read_watcher);
     ev_timer_start(loop, &server->cron_timer);
     ev_io_start(loop, &state->disk_watcher);
-    ev_signal_start(loop, &state->signal_watchers[0]);
-    ev_signal_start(loop, &state->signal_watchers[1]);
-    ev_signal_start(loop, &state->renew_watcher);
+    ev_io_start(loop, &state->signal_watcher);
 }
 
 void event_loop_destroy(struct event_loop *event_loop) {

@@ -249,7 +249,7 @@ static bool open_process(struct server *server, struct buffer *error) {
     server->setting_arguments = log_arguments_create();
     thread_limit_stacks();
     memory_give_back_in_background(CONFIG_IS_ON(&server->config, JEMALLOC_BG_THREAD));
-    server->loop = ev_loop_new(EVBACKEND_EPOLL | EVFLAG_NOENV | EVFLAG_SIGNALFD); /* busy.c */
+    server->loop = ev_loop_new(EVBACKEND_EPOLL | EVFLAG_NOENV);
     if (server->loop == NULL) {
         buffer_append_format(error, "can't use epoll: %s", strerror(errno));
         return false;

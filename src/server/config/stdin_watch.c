@@ -3,11 +3,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -20,6 +22,8 @@ enum { STUCK_SECONDS = 30, POLL_MS = 10 };
 /* The thread outlives the configuration. */
 static struct {
     char library_socket[sizeof(struct sockaddr_un)]; /* empty without libhamok */
+    char library_directory[sizeof(struct sockaddr_un)];
+    bool is_on;
     _Atomic bool has_ended;
     _Atomic int waited_seconds;
 } watch;
@@ -56,15 +60,19 @@ static void await_end_of_input(void) {
     }
 }
 
+/* systemd-tmpfiles deletes an idle socket, unless its directory is locked. The lock stays until the
+ * process ends. */
+static void lock_library_directory(const char *socket) {
+    snprintf(watch.library_socket, sizeof(watch.library_socket), "%s", socket);
+    (void)dirname(strcpy(watch.library_directory, watch.library_socket));
+    (void)flock(open(watch.library_directory, O_RDONLY | O_CLOEXEC), LOCK_SH | LOCK_NB);
+}
+
 /* A killed application cannot do this. A starting node may create the socket between the calls. */
 static void remove_library_directory(void) {
-    char directory[sizeof(watch.library_socket)];
-    char *last_slash = strrchr(memcpy(directory, watch.library_socket, sizeof(directory)), '/');
-    if (last_slash == NULL) return;
-    *last_slash = '\0';
     for (int attempt = 0; attempt < 2; attempt++) {
         (void)unlink(watch.library_socket);
-        if (rmdir(directory) == 0) return;
+        if (rmdir(watch.library_directory) == 0) return;
     }
 }
 
@@ -105,9 +113,8 @@ static void *run(void *argument) {
 
 bool stdin_watch_start(const struct config *config, struct buffer *error) {
     if (!CONFIG_IS_ON(config, EXIT_WITH_STDIN)) return true;
-    if (getenv("HAMOK_LIBRARY") != NULL)
-        snprintf(watch.library_socket, sizeof(watch.library_socket), "%s",
-                 CONFIG_STRING(config, UNIXSOCKET));
+    watch.is_on = true;
+    if (getenv("HAMOK_LIBRARY") != NULL) lock_library_directory(CONFIG_STRING(config, UNIXSOCKET));
     pthread_t thread;
     if (!thread_start_small(&thread, "hamok-stdin", run, NULL)) {
         buffer_append_format(error, "can't start the thread for exit-with-stdin");
@@ -119,6 +126,10 @@ bool stdin_watch_start(const struct config *config, struct buffer *error) {
 
 bool stdin_watch_has_ended(void) {
     return watch.has_ended;
+}
+
+bool stdin_watch_outlasts_signal(pid_t sender) {
+    return watch.is_on && (sender == 0 || sender != getppid());
 }
 
 void stdin_watch_postpone_exit(void) {

@@ -5,6 +5,8 @@
  * state, and unixsocket is in a temporary directory that the node removes. */
 #pragma once
 
+#include <sys/types.h>
+
 #include "src/server/config/config.h"
 
 /* Refuses a configuration under which the directive cannot work. A check of the configuration has
@@ -15,6 +17,9 @@ bool stdin_watch_check(const struct config *config, bool will_run, struct buffer
 bool stdin_watch_start(const struct config *config, struct buffer *error) MUST_USE;
 
 bool stdin_watch_has_ended(void);
+/* A service manager or a terminal signals the application too, which may still have to write. Only
+ * the application's own signals therefore stop the node. `sender` is 0 if it is not known. */
+bool stdin_watch_outlasts_signal(pid_t sender);
 /* The thread ends the process 30 seconds after the end of the input, or after the last call. */
 void stdin_watch_postpone_exit(void);
 

@@ -208,8 +208,11 @@ struct stop_options stop_options_of_signal(const struct server *server, int numb
                                  .force = strstr(how, "force") != NULL};
 }
 
-const char *server_why_ignore_signal(const struct server *server, struct stop_options options) {
+const char *server_why_ignore_signal(const struct server *server, struct stop_options options,
+                                     pid_t sender) {
     if (stdin_watch_has_ended()) return NULL;
+    if (stdin_watch_outlasts_signal(sender))
+        return "this node serves until its application stops it or ends (exit-with-stdin)";
     options.failover = false;
     return server_why_not_stop(server, options);
 }

@@ -12,6 +12,8 @@
  * then the rest is closed as it is. */
 #pragma once
 
+#include <sys/types.h>
+
 #include "src/server/state/server_state.h"
 
 struct stop *stop_create(void);
@@ -31,8 +33,10 @@ struct stop_options {
 const char *server_why_not_stop(const struct server *server, struct stop_options options);
 /* From shutdown-on-sigterm or shutdown-on-sigint. */
 struct stop_options stop_options_of_signal(const struct server *server, int number);
-/* Like server_why_not_stop(). For a signal, `failover` only means: as far as possible. */
-const char *server_why_ignore_signal(const struct server *server, struct stop_options options);
+/* Like server_why_not_stop(). For a signal, `failover` only means: as far as possible. `sender` is
+ * 0 if it is not known. */
+const char *server_why_ignore_signal(const struct server *server, struct stop_options options,
+                                     pid_t sender);
 /* Whether such a stop would lose data without its dump. As in Redis, it then begins with a save,
  * and the node serves on if that fails, unless `force` is set or standard input has ended. */
 bool server_stop_needs_dump(const struct server *server, struct stop_options options);

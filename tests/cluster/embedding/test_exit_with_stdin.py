@@ -119,9 +119,9 @@ def test_stuck_event_loop():
         expect_exit(node, 1)
 
 
-@pytest.mark.parametrize("is_interrupted", [False, True], ids=["killed", "Ctrl-C"])
+@pytest.mark.parametrize("is_interrupted", [False, True], ids=["killed", "signal first"])
 def test_leader_transfers_leadership(is_interrupted):
-    """After Ctrl-C, the end of the input must not count as a second signal."""
+    """After a signal, the end of the input must not count as a second signal."""
     members, applications = serving(3)
     nodes.avoid_elections(members)
     leader = members.leader()
@@ -134,6 +134,17 @@ def test_leader_transfers_leadership(is_interrupted):
     expect(leader.log().count(", shutting down..."), 1, "the requests that count")
     successor = nodes.leader([node for node in members if node is not leader])
     expect(successor.do("GET", "key"), "value", "the others go on")
+
+
+@pytest.mark.parametrize("name", ["TERM", "INT"])
+def test_only_the_parent_stops_it_with_a_signal(name):
+    """systemctl stop and Ctrl-C signal the node together with its application."""
+    (node,), _ = serving(1)
+    subprocess.run(["sh", "-c", f"kill -{name} {node.process.pid}"], check=True)
+    await_fact(lambda: f"Not shutting down on SIG{name}" in node.log(), "another process's signal is refused")
+    expect(node.do("SET", "last", "write"), "+OK", "the application can still write")
+    node.process.send_signal(signal.Signals["SIG" + name])
+    expect_exit(node)
 
 
 def test_shutdown_is_not_refused():

@@ -284,6 +284,42 @@ def test_forked_workers(site):
         os.kill(worker, signal.SIGKILL)"""), "0 PONG\n0", "a worker neither stops the node, nor prevents that")
 
 
+def test_signal_to_the_whole_service(site):
+    expect(site.run("""
+        node = serving("--logfile", "log")
+        if os.fork() == 0:
+            os._exit(os.kill(pid_of(node), signal.SIGTERM) or 0)
+        while "SIGTERM" not in open("log").read():
+            os.sched_yield()
+        say(ask(node, "SET last write"), stop(node))"""), "OK 0", "the last write, and the stop")
+
+
+def test_idle_socket_is_not_cleaned_up(site):
+    """As under PrivateTmp=yes, the cleaner knows the socket by another path than the kernel lists."""
+    (site.directory / "private").symlink_to(site.temporary)
+    (site.temporary / "idle").touch()
+    (site.directory / "clean.conf").write_text(f"d {site.temporary} - - - 0\n")
+    expect(site.run(f"""
+        node = serving()
+        os.system("/bin/systemd-tmpfiles --clean {site.directory}/clean.conf")
+        say(os.path.exists("tmp/idle"), os.path.exists(socket_of(node)), stop(node))""",
+                    TMPDIR=str(site.directory / "private")), "False True 0", "another file, the socket, the stop")
+
+
+def test_application_with_another_allocator(site):
+    said = site.run("""
+        node = serving()
+        say(ask(node, "SET key value"), stop(node))""", LD_PRELOAD=build.preload("other_allocator"))
+    expect(said, "OK 0", "the node runs with its own allocator")
+
+
+@pytest.mark.parametrize("library, status", [("other_allocator", 1), ("libjemalloc.so.2", 0), ("shifted_clock", 0)])
+def test_server_with_a_preloaded_library(site, library, status):
+    path = library if ".so" in library else build.preload(library)
+    found, output = site.execute(f"LD_PRELOAD={path} hamok-server --port {nodes.free_port([])} --check-config")
+    expect((found, "remove it from LD_PRELOAD" in output), (status, status == 1), output)
+
+
 # --- failures ----------------------------------------------------------------------------------------
 
 

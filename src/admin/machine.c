@@ -138,7 +138,7 @@ static void write_file(const struct membership *cluster, const struct address *a
     if ((flags & WITH_TLS) != 0) progress("The node also needs the TLS files that it names.");
     progress("Start the node with an empty data directory:");
     if ((flags & OWN_MACHINE) == 0)
-        progress("  %s %s",
+        progress("  mkdir -p hamok-%u && %s %s", address->port,
                  address_is_loopback(address) ? program_sibling("hamok-server") : "hamok-server",
                  path);
     else

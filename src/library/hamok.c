@@ -158,8 +158,8 @@ static int run_server(struct hamok *node, const char *const *given) {
     int other_end = move_above_standard_streams(ends[1]);
     const char *program[] = {server_path(), NULL};
     const char *fixed[] = {"--unixsocket", node->socket, "--exit-with-stdin", "yes", NULL};
-    const char *variables[] = {"HAMOK_LIBRARY=yes", "HAMOK_DEFAULTS=port 0\nlogfile /dev/null",
-                               NULL};
+    const char *variables[] = {"HAMOK_LIBRARY=yes", "HAMOK_CREATE_DIR=yes",
+                               "HAMOK_DEFAULTS=port 0\nlogfile /dev/null", NULL};
     char **arguments = join((const char *const *[]){program, given, fixed}, 3);
     char **environment = join((const char *const *[]){variables, (const char *const *)environ}, 2);
     int failure = arguments == NULL || environment == NULL ? ENOMEM : 0;

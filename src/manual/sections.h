@@ -274,8 +274,8 @@
     DIRECTIVE(ACL_PUBSUB_DEFAULT, "Whether a new user may access all pub/sub channels or none.")   \
     SECTION("Process and server log")                                                              \
     DIRECTIVE(DIR,                                                                                 \
-        "The data directory. Relative paths in other directives are resolved against it. Only "    \
-        "one process can use it at a time.")                                                       \
+        "The data directory, which must exist. Relative paths in other directives are resolved "   \
+        "against it. Only one process can use it at a time.")                                                     \
     DIRECTIVE(DAEMONIZE, "Run in the background as a daemon.")                                     \
     DIRECTIVE(EXIT_WITH_STDIN,                                                                     \
         "Shut down when standard input ends, so that the node ends with the application that "     \

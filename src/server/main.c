@@ -110,16 +110,20 @@ static const char *refused_option(const char *option) {
     return NULL;
 }
 
-/* dir: made if it is missing, then worked in, so that relative names mean what they mean to Redis.
- */
+/* A missing directory may be a volume that is not mounted, so it is created only on request. */
+static bool may_create_directory(const struct config *config) {
+    return CONFIG_IS_ON(config, RAFT_REPLACE_LOST) || getenv("HAMOK_CREATE_DIR") != NULL;
+}
+
+/* The process works in `dir`, so that relative names mean what they mean to Redis. */
 static bool enter_directory(struct server *server, bool *is_created, struct buffer *error) {
     const char *dir = CONFIG_STRING(&server->config, DIR);
     bool writes = !config_is_memory_only(&server->config);
-    *is_created = writes && mkdir(dir, 0755) == 0;
-    bool done = (!writes || *is_created || errno == EEXIST) && chdir(dir) == 0;
+    *is_created = may_create_directory(&server->config) && mkdir(dir, 0755) == 0;
+    bool done = chdir(dir) == 0;
     if (!done || (writes && access(".", W_OK | X_OK) != 0)) {
-        const char *remedy = writes ? "make sure that it exists and is writable by this user"
-                                    : "make sure that it exists";
+        const char *remedy =
+            done ? "make it writable by this user" : "mount its volume, create it for a new node";
         buffer_append_format(error,
                              "can't use the data directory '%s': %s, or choose another --dir", dir,
                              file_error(done ? "." : dir, remedy).text);
@@ -267,7 +271,7 @@ static void log_banner(const struct server *server) {
              config_is_memory_only(&server->config) ? "memory" : server->directory, path);
 }
 
-/* Redis refuses a missing directory, and writes dumps by default. */
+/* Redis writes dumps by default. */
 static void log_files(const struct server *server, bool is_created) {
     const struct config *config = &server->config;
     const char *dump = CONFIG_STRING(config, DBFILENAME);

@@ -44,7 +44,6 @@ DIFFERENT = {
     "--test-memory 1": ("exit 1", "there is no memory test; the error names memtester"),
     "--check-system": ("exit 1", "its checks concern fork() and clock sources; --check-config checks a node"),
     "a.conf --sentinel": ("exit 1", "the nodes answer Sentinel clients themselves; the error names sentinel-port"),
-    "a.conf --dir missing": ("runs", "a missing directory is created, with a warning"),
 }
 # The reference is not started with these: one runs for minutes, and a Sentinel has no CONFIG.
 ONLY_HAMOK = {"--test-memory 1", "a.conf --sentinel"}

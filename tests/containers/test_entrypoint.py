@@ -348,6 +348,7 @@ def test_settings():
 
 
 def test_data_directory(directory):
+    (directory / "own").mkdir()
     (directory / "included.conf").write_text(f"dir {directory}/own\n")
     for arguments, wanted in (([], directory), (["--include", directory / "included.conf"], directory / "own")):
         with server(*arguments, REDIS_DATA_DIR=directory) as connection:

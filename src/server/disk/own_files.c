@@ -231,7 +231,7 @@ bool own_files_check(const char *directory, struct buffer *error) {
     if (problem.size == 0 && foreign.size > 0)
         buffer_append_format(&problem,
                              "%s contains %.*s, and a new node needs such names for its own files: "
-                             "give it a directory of its own, for example with --dir hamok-data",
+                             "create a directory for it, and name that with --dir",
                              directory, (int)foreign.size, foreign.data);
     /* Another process may have created a node meanwhile. The lock reports that. */
     bool is_usable = problem.size == 0 || own_files_have_node();

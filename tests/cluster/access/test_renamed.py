@@ -206,7 +206,7 @@ def test_refusals(directory):
                         (("GET", "x" * 129), "longer than 128 bytes"),
                         (("GET",), "wrong number of arguments")):
         result = subprocess.run([build.SERVER, "--port", "0", "--unixsocket", f"{directory}/s", "--dir",
-                                 f"{directory}/refused", "--rename-command", *words],
+                                 directory, "--rename-command", *words],
                                 capture_output=True, text=True, timeout=PATIENCE_SECONDS,
                                 check=False)
         expect(result.returncode, 1, f"{words} end the start")

@@ -79,7 +79,7 @@ def test_wrong_files(directory):
                  f"  masterauth {secret('master')} x", f"user u on >{secret('user-line')} +nosuch"):
         with open(path, "w", encoding="utf-8") as file:
             file.write(line + "\n")
-        result = subprocess.run([build.SERVER, path, "--dir", os.path.join(directory, "wrong")],
+        result = subprocess.run([build.SERVER, path, "--dir", scope.directory()],
                                 capture_output=True, text=True, check=False,
                                 timeout=PATIENCE_SECONDS)
         expect(result.returncode, 1, f"{line} ends the start")

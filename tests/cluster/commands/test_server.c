@@ -306,6 +306,7 @@ Test(server, becomes_a_daemon_and_reports_its_failure_to_the_terminal, .fini = e
     snprintf(busy, sizeof(busy), "%d", cluster->nodes[0].port);
     char other[160];
     snprintf(other, sizeof(other), "%s/other", cluster->root);
+    cr_assert_eq(mkdir(other, 0755), 0);
     options = OPTIONS("--daemonize", "yes", "--dir", other, "--logfile", "");
     cr_expect_eq(run_to_end(0, options, text, sizeof(text)), 1);
     cr_expect_not_null(strstr(text, "choose another --port"), "%s", text);

@@ -40,13 +40,14 @@ REFUSALS = [
     (f"--unixsocket {'s' * 200}", "too long"),
     ("--unixsocket ../password", "is not a socket"),
     ("--unixsocket s --unixsocketgroup no-such-group", "there is no group"),
+    ("--dir missing", "mount its volume"),
     ("--requirepass-file password", "No such file"),  # It is in the working directory, and not in `dir`.
     ("--logfile logs/server.log", "can't open the log file"),
 ]
 # Arguments, and a part of each warning.
 WARNINGS = [
     ("--requirepass-file ../password --unixsocket s --http-port 9121 --sentinel-port 26379", []),
-    ("--unixsocket ../data/s", []),  # The start creates `dir`.
+    ("--unixsocket ../data/s", []),
     ("--requirepass PASSWORD --raft-secret SECRET", ["requirepass is a", "raft-secret is a"]),
     ("--user app on >APP_PASSWORD --user safe on >other", ["these users: app."]),
     ("--rename-command config ''", ["rename RAFT too"]),
@@ -69,6 +70,11 @@ def network():
     subprocess.run(["ip", "link", "add", "near", "up", "type", "veth", "peer", "far"], check=True)
     subprocess.run(["ip", "link", "set", "far", "up"], check=True)
     subprocess.run(["ip", "address", "add", f"{OWN}/24", "dev", "near"], check=True)
+
+
+@pytest.fixture(autouse=True)
+def data(directory):
+    (directory / "data").mkdir()
 
 
 def run(directory, arguments, *more):

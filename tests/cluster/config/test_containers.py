@@ -130,8 +130,8 @@ def test_check_config(root):
     valid = (0, "The configuration is valid\n")
     empty = tempfile.mkdtemp(dir=root)
     expect(run("--dir", f"{empty}/data", "--logfile", f"{empty}/log", "--pidfile", f"{empty}/pid",
-               "--daemonize", "yes", "--cluster", "a.invalid:1,b.invalid:1", "--announce", "a.invalid:1",
-               "--raft-secret", "s"),
+               "--raft-replace-lost", "yes", "--daemonize", "yes", "--cluster", "a.invalid:1,b.invalid:1",
+               "--announce", "a.invalid:1", "--raft-secret", "s"),
            valid, "a new node")
     expect(os.listdir(empty), [], "nothing is created")
     with running(root, []) as node:

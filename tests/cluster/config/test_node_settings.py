@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from harness import build, nodes, shards
+from harness import build, nodes, scope, shards
 from harness.checks import check, expect
 from harness.config_files import use_file, with_files
 from harness.connection import Connection
@@ -144,7 +144,7 @@ def test_cluster_list():
             expect_refusal(node, "cluster", "", "omits the member")
             restart(node)
             expect(node.do("CONFIG", "GET", "cluster")[1], f"{one},{two}", "the list after a restart")
-        empty = subprocess.run([*second.command, "--dir", second.directory + "-empty", "--check-config"],
+        empty = subprocess.run([*second.command, "--dir", scope.directory(), "--check-config"],
                                capture_output=True, text=True, check=False)
         expect(empty.returncode, 0, f"an empty node accepts the file: {empty.stderr}")
 

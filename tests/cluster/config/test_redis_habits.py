@@ -116,11 +116,20 @@ def test_restart_after_a_flush():
         expect(ask(node, "GET key"), "saved", "the remedy works")
 
 
-def test_mistyped_directory():
+def test_missing_directory():
     with single() as node:
         stop(node)
-        start(node, "--dir", path(node, "typo"))
-        check(f"Created the data directory {path(node, 'typo')}." in node.log(), "the start explains the empty node")
+        expect_refusal(node, "mount its volume", "--dir", path(node, "unmounted"))
+        check(not path(node, "unmounted").exists(), "nothing is created")
+
+
+@pytest.mark.parametrize("variables, arguments", [(["HAMOK_CREATE_DIR=yes"], []), ([], ["--raft-replace-lost", "yes"])])
+def test_directory_is_created_on_request(variables, arguments):
+    (node,) = nodes.Cluster(build.SERVER, 1, arguments).nodes
+    node.command[:0] = ["env", *variables]
+    start(node, "--dir", path(node, "new"))
+    check(f"Created the data directory {path(node, 'new')}." in node.log(), "the start explains the empty node")
+    node.kill()
 
 
 def test_internal_commands_name_the_public_ones():

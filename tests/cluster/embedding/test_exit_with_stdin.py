@@ -82,6 +82,7 @@ def test_inherited_signal_settings():
 
 def test_input_has_ended_before_the_start():
     (node,) = nodes.Cluster(build.SERVER, 1).nodes
+    os.mkdir(node.directory)
     done = subprocess.run([*node.command, *WATCH], input=b"", capture_output=True, timeout=PATIENCE_SECONDS,
                           check=False)
     expect(done.returncode, 0, done.stderr)

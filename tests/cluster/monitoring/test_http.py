@@ -10,7 +10,7 @@ import threading
 
 import pytest
 
-from harness import build, nodes, web
+from harness import build, nodes, scope, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.process import suspend
@@ -222,7 +222,7 @@ def test_addresses():
 @pytest.mark.http
 @pytest.mark.threaded
 def test_busy_port(node):
-    directory = node.directory + "-second"
+    directory = scope.directory()
     done = subprocess.run([build.SERVER, "--port", str(nodes.free_port([])), "--dir", directory, "--bind", "127.0.0.1",
                            "--http-port", str(node.http_port)], capture_output=True, text=True,
                           timeout=PATIENCE_SECONDS)

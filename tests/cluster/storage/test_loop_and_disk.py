@@ -181,6 +181,7 @@ def unread_log():
     node = cluster.nodes[0]
     try:
         pathlib.Path(node.log_path).touch()
+        pathlib.Path(node.directory).mkdir()
         node.process = subprocess.Popen(node.command, stdout=subprocess.PIPE, preexec_fn=die_with_parent)
         resource.prlimit(node.process.pid, resource.RLIMIT_CORE, (0, 0))
         cluster.wait_until_served()

@@ -101,7 +101,9 @@ def test_every_kind_of_start():
     for dump in "dump.rdb", "restore.rdb":
         write(node, dump, EMPTY_DUMP)
         expect_untouched(node, "bootstrap")
-    node.command += re.search(r"for example with (.*)", refusal(node.command))[1].split()
+    check("create a directory for it, and name that with --dir" in refusal(node.command), "the advice")
+    path(node, "hamok-data").mkdir()
+    node.command += ["--dir", "hamok-data"]
     node.command[:0] = ["env", "--chdir", node.directory]
     start(node)
     expect(path(node, "bootstrap").read_text(), "the user's\n", "the advice works")

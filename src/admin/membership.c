@@ -47,7 +47,7 @@ void membership_open(struct membership *cluster, const struct invocation *invoca
         if (node->failure == FAILURE_NOT_ASKED)
             fail(failure_advice(node->failure), "this connection does not reach %s", node->name);
         if (node->is_memory_only)
-            fail("for a cluster, run SAVE and restart it without raft-log no",
+            fail("for a cluster, run SAVE and restart it with raft-log yes",
                  "%s keeps its data only in memory, and cannot have other members", node->name);
         if (node->answer != NULL && answer_number(node->answer, "config_file_writable") < 0)
             fail(formatted("upgrade it, or %s", by_hand), "%s runs version %.*s, which is too old",

@@ -444,7 +444,8 @@
         "The maximum length of a member of a sorted set in the compact encoding.")                 \
     SECTION("Persistence and log compaction")                                                      \
     DIRECTIVE(APPENDONLY,                                                                          \
-        "An explicit yes makes appendfsync take effect. Only raft-log disables the Raft log.")     \
+        "An explicit yes makes appendfsync take effect. An explicit no with an empty save makes "  \
+        "raft-log no the default for a new single node.")                                          \
     DIRECTIVE(APPENDFSYNC,                                                                         \
         "When writes are synced to disk. It applies only to a single node that was started with "  \
         "an explicit appendonly yes. Otherwise every write is synced before its reply. INFO's "    \

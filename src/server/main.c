@@ -118,10 +118,10 @@ static bool may_create_directory(const struct config *config) {
 /* The process works in `dir`, so that relative names mean what they mean to Redis. */
 static bool enter_directory(struct server *server, bool *is_created, struct buffer *error) {
     const char *dir = CONFIG_STRING(&server->config, DIR);
-    bool writes = !config_is_memory_only(&server->config);
     *is_created = may_create_directory(&server->config) && mkdir(dir, 0755) == 0;
     bool done = chdir(dir) == 0;
-    if (!done || (writes && access(".", W_OK | X_OK) != 0)) {
+    if (done) memory_only_select(&server->config);
+    if (!done || (!config_is_memory_only(&server->config) && access(".", W_OK | X_OK) != 0)) {
         const char *remedy =
             done ? "make it writable by this user" : "mount its volume, create it for a new node";
         buffer_append_format(error,
@@ -328,9 +328,10 @@ static bool load_config(struct server *server, int count, char **arguments, stru
     user_validator_destroy(&validator);
     config_hide_secrets(count, arguments);
     config_apply_role(config);
-    bool is_valid = is_loaded && memory_only_select(config, error) && check_port(config, error) &&
-                    check_timing(config, error) && check_disk_timeout(config, error) &&
-                    witness_check_config(config, error) && cluster_directives_check(config, error);
+    bool is_valid = is_loaded && memory_only_check_config(config, error) &&
+                    check_port(config, error) && check_timing(config, error) &&
+                    check_disk_timeout(config, error) && witness_check_config(config, error) &&
+                    cluster_directives_check(config, error);
     is_valid = is_valid && stdin_watch_check(config, !server->only_checks, error);
     server->has_wrong_directive = !is_valid && !config->lacks_file;
     return is_valid;

@@ -386,10 +386,16 @@ static bool finish_check(struct server *server, struct buffer *error) {
     return startup_read_identity(server, error) && open_cluster(server, error);
 }
 
+static bool refuse_directory(const struct server *server, struct buffer *error) {
+    memory_only_suggest(&server->config, error);
+    return false;
+}
+
 bool server_open(struct server *server, struct buffer *error) {
-    if (!open_process(server, error) || !open_configured_parts(server, error)) return false;
+    if (!open_process(server, error)) return refuse_directory(server, error);
+    if (!open_configured_parts(server, error)) return false;
     if (server->only_checks) return finish_check(server, error);
-    if (!open_identity(server, error)) return false;
+    if (!open_identity(server, error)) return refuse_directory(server, error);
     (void)stdin_watch_report("STATUS=Starting", false);
     create_parts_before_replica(server);
     bool is_unfounded;

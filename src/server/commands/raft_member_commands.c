@@ -357,7 +357,7 @@ static bool poll_add(struct task *task, struct command_call *call) {
 
 static void run_add(struct command_call *call) {
     struct addition addition;
-    if (commands_refuse_if_memory_only(call, "for a cluster, SAVE and restart without it") ||
+    if (commands_refuse_if_memory_only(call, "for a cluster, SAVE and restart with raft-log yes") ||
         !take_addition(call, &addition))
         return;
     struct add_task *add = memory_allocate(sizeof(*add));

@@ -101,7 +101,6 @@ struct config {
     uint64_t system_memory;  /* bytes; set it before maxmemory is assigned. Not copied */
     bool names_contents;     /* a client names a file of a CONFIG_CONTENTS row; not copied */
     bool loads_module;       /* it has a `loadmodule` line for a built-in module; not copied */
-    bool has_file;           /* it was read from a file or standard input; not copied */
     bool lacks_file;         /* one of its files could not be read; not copied */
     bool takes_appendfsync;  /* see config_settle(); not copied */
     struct buffer renamings; /* of rename-command: a line each, two words as a file has them; nor

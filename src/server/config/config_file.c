@@ -51,7 +51,6 @@ static bool read_whole(struct config *config, const struct config_validator *val
                        struct buffer *error) {
     struct place place = {.name = name, .depth = depth};
     struct bytes text;
-    config->has_file = true;
     if (config_begin_text(file, &text)) return read_text(config, validator, text, &place, error);
     buffer_append_format(error,
                          "the config file '%s' is saved as UTF-16 or UTF-32: save it as UTF-8, or "

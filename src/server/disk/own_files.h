@@ -19,6 +19,7 @@ struct config;
 #define RECOVERY_STAGED "recovery.tmp"         /* recovery_files.h */
 #define RECOVERY_COMMITTED "recovery.part"
 #define RESTORE_NAME "restore.rdb" /* restore.h */
+#define RESTORE_UNDER_WAY RESTORE_NAME ".part"
 #define RESTORE_FOLDER "before-restore"
 #define RESTORE_FOLDER_UNDER_WAY RESTORE_FOLDER ".part"
 

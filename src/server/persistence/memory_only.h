@@ -4,12 +4,17 @@
 
 #include "src/server/state/server_state.h"
 
-/* Before the data directory is entered. Redis's two flags against persistence select the mode only
- * where a durable node could not start. False if another directive contradicts the mode. */
-bool memory_only_select(struct config *config, struct buffer *error) MUST_USE;
+/* False if another directive contradicts `raft-log no`. */
+bool memory_only_check_config(const struct config *config, struct buffer *error) MUST_USE;
+/* In the data directory. Redis's two flags against persistence select the mode for a new single
+ * node. */
+void memory_only_select(struct config *config);
 /* Whether the value of this directive needs other members, or files. */
 bool memory_only_conflicts_with(const struct config *config, enum config_id id);
 /* In the data directory. False if it belongs to a durable node. */
 bool memory_only_check_directory(const struct server *server, struct buffer *error) MUST_USE;
-/* Logs the mode, or that the two flags have not selected it. */
+/* Adds the mode to a refusal of the directory if the node has `save ""`, with which Redis servers
+ * can share one. */
+void memory_only_suggest(const struct config *config, struct buffer *error);
+/* Logs the mode, or that `appendonly no` has not selected it. */
 void memory_only_log(const struct server *server);

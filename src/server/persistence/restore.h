@@ -16,8 +16,6 @@
 #include "src/server/disk/own_files.h"
 #include "src/server/state/server_state.h"
 
-#define RESTORE_UNDER_WAY "restore.rdb.part"
-
 /* Somebody has put such a file there. */
 bool restore_is_wanted(const struct server *server);
 /* The same, or an interrupted start has begun to restore one. */

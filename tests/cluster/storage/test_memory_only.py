@@ -2,6 +2,7 @@
 import os
 import pathlib
 import re
+import shlex
 import struct
 import subprocess
 
@@ -104,21 +105,77 @@ def test_read_only_directory(directory):
         node, client = serve(directory, *arguments)
         expect(client.info("memory_only"), "1", f"the mode with {arguments}")
         expect("implied by" in node.log(), arguments is FLAGS, "the log has the reason")
-    for arguments in ([], FLAGS[:2], FLAGS[2:], [*FLAGS, "--dir", "."], [*FLAGS, "--raft-log", "yes"],
-                      [*FLAGS, "--save", "60 1"], [outside(""), *FLAGS], ["-", *FLAGS],
-                      ["--include", outside(""), *FLAGS], [outside('save ""\nappendonly no\n')]):
+    for arguments in ([], FLAGS[:2], FLAGS[2:], [*FLAGS, "--raft-log", "yes"], [*FLAGS, "--save", "60 1"]):
         check("set raft-log no" in refusal(directory, *arguments), f"{arguments} is refused, and the mode is named")
-    check("set raft-log no" in refusal(directory, environment=['HAMOK_DEFAULTS=save ""\nappendonly no']),
-          "the environment is not the command line")
 
 
-def test_flags_stay_durable(directory):
-    node, client = serve(directory, *FLAGS)
+@pytest.mark.parametrize("text, arguments, environment", [
+    ("", FLAGS, []), ("", [*FLAGS, "--dir", "."], []), ('save ""\nappendonly no\n', [], []),
+    ("save 60 1\nappendonly no\n", FLAGS[:2], []), ("", [], ['HAMOK_DEFAULTS=save ""\nappendonly no'])])
+def test_flags_select_the_mode(directory, text, arguments, environment):
+    for _ in range(2):
+        node, client = serve(directory, outside(text), *arguments, environment=environment)
+        expect([client.ask("INCR n"), client.info("memory_only")], [1, "1"], "each server has its own data")
+        check(re.search(r" # Memory only, .*implied by", node.log()), "the log has the reason")
+    expect(contents(directory), {}, "the directory")
+
+
+@pytest.mark.parametrize("arguments", [
+    FLAGS[:2], FLAGS[2:], [*FLAGS, "--save", "3600 1"], [*FLAGS, "--appendonly", "yes"], [*FLAGS, "--raft-log", "yes"],
+    [*FLAGS, "--raft-history", "1h"], [*FLAGS, "--raft-secret", "s" * 32], [*FLAGS, "--raft-replace-lost", "yes"]],
+    ids=lambda arguments: arguments[-2])
+def test_flags_stay_durable(directory, arguments):
+    node, client = serve(directory, *arguments)
     expect([client.ask("INCR n"), client.info("memory_only")], [1, "0"], "the mode")
+    is_hinted = arguments[-1] in ("no", "3600 1")
+    expect(bool(re.search(r"despite appendonly no.* set raft-log no", node.log())), is_hinted, "the hint")
+    node.kill()
+    node, client = serve(directory, *FLAGS)
+    expect([client.ask("INCR n"), client.info("memory_only")], [2, "0"], "a directory with a node's files")
     check(re.search(r" # Every write is stored .* set raft-log no", node.log()), "the warning")
-    check("set raft-log no" in refusal(directory, *FLAGS), "the refusal of a second instance names the mode")
+
+
+def test_flags_in_a_cluster():
+    with nodes.Cluster(build.SERVER, 2, FLAGS) as members:
+        joiner = nodes.Node(build.SERVER, nodes.free_port([]), scope.directory() + "/data",
+                            [*FLAGS, "--join", "%s:%d" % members[0].address])
+        joiner.start()
+        nodes.wait_until_served([joiner])
+        expect([Connection(node).info("memory_only") for node in (joiner, *members)], ["0"] * 3, "the mode")
+
+
+def test_flags_with_a_restore(directory):
+    node, client = serve(directory, *FLAGS)
+    expect([client.ask("SET key saved"), client.ask("SAVE")], ["+OK"] * 2, "a backup")
+    (directory / "dump.rdb").rename(directory / "restore.rdb")
+    expect(restart(node).ask("GET key"), "saved", "the file is not ignored")
+
+
+def test_growth_after_the_flags(directory):
+    node, client = serve(directory, *FLAGS)
+    client.ask("SET key value")
+    check("SAVE and restart with raft-log yes" in client.ask("RAFT ADD 127.0.0.1:1"), "RAFT ADD names the remedy")
+    expect(client.ask("SAVE"), "+OK", "SAVE")
+    node.command += ["--raft-log", "yes"]
+    client = restart(node)
+    joiner = nodes.Node(build.SERVER, nodes.free_port([]), scope.directory() + "/data",
+                        ["--join", "%s:%d" % node.address])
+    joiner.start()
+    expect(client.do("RAFT", "ADD", "%s:%d" % joiner.address), 2, "the new member's id")
+    nodes.wait_until_served([joiner])
+    expect(joiner.do("GET", "key"), "value", "the remedy works")
+
+
+def test_test_suite_in_one_directory(directory):
+    first, client = serve(directory, "--save", "", "--dbfilename", "a.rdb")
+    second = ["--save", "", "--dbfilename", "b.rdb"]
+    for arguments in second, [*second, "--appendonly", "no"]:
+        expect(refusal(directory, *arguments).count("set raft-log no"), 1, "beside the first server")
     check("durable node's files" in refusal(directory, *MEMORY), "the running node's directory is refused")
-    expect(restart(node).ask("INCR n"), 2, "the write survives")
+    expect([client.ask("SET key first"), client.ask("SAVE")], ["+OK"] * 2, "its data")
+    first.kill()
+    expect(refusal(directory, *second).count("set raft-log no"), 1, "after it")
+    check("raft-log" not in refusal(directory, *second[2:]), "a server that may need its files gets no such advice")
 
 
 @pytest.mark.parametrize("release", ["74968c4", "d04f3b0"])
@@ -128,7 +185,7 @@ def test_directory_of_a_release(directory, release):
     before = contents(data)
     check("durable node's files" in refusal(data, *MEMORY), "the directive is refused")
     data.chmod(0o555)
-    check("durable node's files" in refusal(data, *FLAGS), "and so are the flags, where it cannot write")
+    check("can't use the data directory" in refusal(data, *FLAGS), "and so are the flags, where it cannot write")
     data.chmod(0o755)
     lost = [data / "node", *data.glob("vote*")]
     for path in lost:
@@ -146,8 +203,9 @@ def test_conflicting_directives(directory):
     own, other = (f"127.0.0.1:{nodes.free_port([])}" for _ in range(2))
     for name, value in (("cluster", f"{own},{other}"), ("join", other), ("cluster-enabled", "yes"),
                         ("raft-history", "1h"), ("raft-role", "witness")):
-        for selection in (MEMORY, FLAGS):
-            check(f"can't be combined with {name} " in refusal(directory, *selection, f"--{name}", value), name)
+        check(f"can't be combined with {name} " in refusal(directory, *MEMORY, f"--{name}", value), name)
+        check("can't use the data directory" in refusal(directory, *FLAGS, f"--{name}", value),
+              f"the flags leave a node with {name} durable")
     check("with appendonly yes" in refusal(directory, *MEMORY, "--appendonly", "yes"), "appendonly")
     check("can't use the data directory" in refusal(directory, *MEMORY, "--dir", "missing"), "dir is not created")
     serve(directory, *MEMORY, "--cluster-enabled", "no", "--raft-history", "0", "--appendfsync", "everysec")
@@ -155,10 +213,18 @@ def test_conflicting_directives(directory):
     expect(done.returncode, 0, f"--check-config: {done}")
 
 
-def test_rewrite_does_not_change_the_mode(directory):
-    for text, arguments, mode in (("", MEMORY, "0"), ("raft-log no\n", [], "1")):
-        path = outside(text)
-        node, client = serve(directory if mode == "0" else scope.directory(), path, *arguments)
+def test_rewrite_keeps_a_durable_node(directory):
+    node, client = serve(directory, outside(""))
+    for command in ("SET key value", "CONFIG SET appendonly no", "CONFIG SET save ''", "CONFIG REWRITE"):
+        expect(client.do(*shlex.split(command)), "+OK", command)
+    client = restart(node)
+    expect([client.info("memory_only"), client.ask("GET key")], ["0", "value"], "the next start")
+
+
+def test_rewrite_does_not_change_the_mode():
+    for text, arguments, mode in (("", MEMORY, "0"), ("", FLAGS, "0"), ("raft-log no\n", [], "1")):
+        path, directory = outside(text), scope.directory()
+        node, client = serve(directory, path, *arguments)
         expect([client.ask("CONFIG SET timeout 77"), client.ask("CONFIG REWRITE")], ["+OK"] * 2, "CONFIG REWRITE")
         node.kill()
         check("append" not in pathlib.Path(path).read_text(encoding="utf-8"), "the file promises what it did before")

@@ -149,11 +149,9 @@ struct readiness_report readiness_evaluate(struct server *server) {
         report.participates &= report.checks[i].passed;
     }
     const struct storages *storages = replica_storages(server->replica);
-    /* A full sync affects all nodes at once. Their Sentinel ports must stay reachable meanwhile,
-     * because they send the clients to the followed Redis. */
     if (storages_restore_state(storages)->phase >= RESTORE_INCOMPLETE)
         report.awaited_load = "restore";
-    else if (storages_incomplete_error(storages) != NULL && server->sentinel == NULL)
+    else if (storages_incomplete_error(storages) != NULL)
         report.awaited_load = "full_sync";
     report.is_ready = report.participates && !report.is_witness && report.awaited_load == NULL;
     return report;

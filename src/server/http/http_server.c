@@ -88,6 +88,7 @@ static enum MHD_Result on_request(void *context, struct MHD_Connection *connecti
         struct bytes verbose = BYTES("verbose");
         struct http_request request = {
             .path = url,
+            .excluded = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "exclude"),
             .verbose =
                 MHD_lookup_connection_value_n(connection, MHD_GET_ARGUMENT_KIND, verbose.data,
                                               verbose.size, NULL, NULL) == MHD_YES,

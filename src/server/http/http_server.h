@@ -13,8 +13,9 @@ enum {
 };
 
 struct http_request {
-    const char *path; /* decoded, without the query */
-    bool verbose;     /* the query has a parameter `verbose` */
+    const char *path;     /* decoded, without the query */
+    const char *excluded; /* the query's parameter `exclude`, or NULL */
+    bool verbose;         /* the query has a parameter `verbose` */
 };
 
 /* The handler receives it filled in as an empty plain-text response with status 200. */

@@ -69,7 +69,10 @@ static void serve_livez(const struct route_inputs *inputs, const struct http_req
 
 static void serve_readyz(const struct route_inputs *inputs, const struct http_request *request,
                          struct http_response *response) {
-    struct checks checks = readiness_checks(inputs);
+    struct checks all = readiness_checks(inputs), checks = {0};
+    for (uint32_t i = 0; i < all.count; i++)
+        if (request->excluded == NULL || strcmp(all.at[i].name, request->excluded) != 0)
+            add_check(&checks, all.at[i].name, all.at[i].passed);
     write_checks(&checks, request, response);
 }
 

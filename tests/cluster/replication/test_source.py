@@ -237,8 +237,8 @@ def test_truncated_file():
         await_fact(lambda: web.get(node, "/readyz").status == 200, "/readyz passes again")
 
 
-def test_sentinel_port_stays_ready_in_a_full_sync():
-    """Otherwise a Service in Kubernetes has no endpoint at which clients could ask for the master."""
+def test_readiness_with_a_sentinel_port_in_a_full_sync():
+    """Without the exclusion, a Service in Kubernetes has no endpoint at which clients could ask for the master."""
     port = nodes.free_port([])
     with (web.cluster(build.SERVER, 1, ["--sentinel-port", str(port)]) as (node,),
           socket.create_server(("127.0.0.1", 0)) as listener):
@@ -246,7 +246,10 @@ def test_sentinel_port_stays_ready_in_a_full_sync():
         with accept_psync(listener) as connection:
             connection.sendall(b"+FULLRESYNC %s 0\r\n$100\r\nREDIS0009" % (b"a" * 40))
             await_fact(lambda: "is loading the data" in web.summary(node), "the status page shows the sync")
-            expect(web.get(node, "/readyz").status, 200, "/readyz")
+            check(node.do("GET", "key").startswith("-LOADING"), "GET")
+            expect([web.get(node, f"/readyz{query}").status
+                    for query in ("", "?exclude", "?exclude=restore", "?exclude=full_sync")],
+                   [503, 503, 503, 200], "/readyz")
 
 
 def first_write(node):

@@ -126,7 +126,9 @@ spec:
           {{- end }}
           {{- end }}
           readinessProbe:
-            httpGet: {path: {{ ternary "/member" "/readyz" $isWitness }}, port: http}
+            {{- /* A full sync affects all pods at once, and their Sentinel ports then name the followed Redis. */}}
+            {{- $readyz := ternary "/readyz?exclude=full_sync" "/readyz" .Values.sentinel.enabled }}
+            httpGet: {path: {{ ternary "/member" $readyz $isWitness | quote }}, port: http}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3

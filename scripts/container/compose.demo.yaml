@@ -11,6 +11,7 @@ x-node: &node
     # Nodes with different addresses require a secret. It need not be private here, because the client port is open too.
     HAMOK_DEFAULTS: |
       cluster hamok-1:6379,hamok-2:6379,hamok-3:6379
+      http-bind * -::*
       protected-mode no
       raft-secret only-for-the-demo-and-not-a-secret
 

@@ -16,6 +16,7 @@ x-node: &node
   environment:
     HAMOK_DEFAULTS: |
       cluster hamok-1:6379,hamok-2:6379,hamok-3:6379
+      http-bind * -::*
       requirepass-file /run/secrets/password
       raft-secret-file /run/secrets/raft-secret
   networks:

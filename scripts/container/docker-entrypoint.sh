@@ -409,6 +409,10 @@ run() {
     local port=${HAMOK_HTTP_PORT-}
     if is_service_link HAMOK_HTTP_PORT; then port=; fi
     if [[ -n $port || -z ${KUBERNETES_SERVICE_HOST-} ]]; then add_default http-port "${port:-9121}"; fi
+    # The port has no password, so it stays on loopback unless the user has asked for it.
+    if [[ $port != 0 && -z ${KUBERNETES_SERVICE_HOST-}$(configured http-port) ]]; then
+        add_default http-bind 127.0.0.1 -::1
+    fi
     export HAMOK_DEFAULTS=$defaults$HAMOK_DEFAULTS
     exec "$@"
 }

@@ -535,3 +535,11 @@ def test_rejected():
     for values, error in REJECTED:
         rendered = helm("template", "hamok", CHART, values=values)
         check(rendered.returncode != 0 and error in rendered.stderr, f"{values} is rejected: {rendered.stderr}")
+
+
+@pytest.mark.parametrize("has_sentinel, path", [(False, "/readyz"), (True, "/readyz?exclude=full_sync")])
+def test_probes(has_sentinel, path):
+    """Sentinel clients use the main Service, so it must keep its pods during a full sync."""
+    text = helm("template", "hamok", CHART, values={"sentinel": {"enabled": has_sentinel}}).stdout
+    check(f'httpGet: {{path: "{path}", port: http}}' in text, "the readiness probe")
+    check("http-bind * -::*" in text, "the kubelet reaches the HTTP port")

@@ -3,6 +3,7 @@ import contextlib
 import os
 import pathlib
 import re
+import socket
 import ssl
 import subprocess
 
@@ -140,7 +141,8 @@ def test_commands(directory):
     output, status = output_of(directory, ["sh", "-c", "exec redis-server"], REDIS_ARGS="--requirepass a")
     check(status == 1 and "REDIS_ARGS" in output, f"a shell command would drop the password: {output}")
     show = ["sh", "-c", 'echo "$HAMOK_DEFAULTS"']
-    for environment, defaults in (({}, 'http-port "9121"'), ({"KUBERNETES_SERVICE_HOST": "k"}, ""),
+    for environment, defaults in (({}, 'http-port "9121"\nhttp-bind "127.0.0.1" "-::1"'),
+                                  ({"KUBERNETES_SERVICE_HOST": "k"}, ""),
                                   ({"KUBERNETES_SERVICE_HOST": "k", "HAMOK_HTTP_PORT": "80"}, 'http-port "80"')):
         expect(output_of(directory, show, **environment), (defaults, 0), f"defaults with {environment}")
 
@@ -402,6 +404,17 @@ def test_health():
             await_fact(lambda: verdict(port) == ("/member: 200\n", 0), "a witness that follows a data node is healthy")
             data_node.kill()
             await_fact(lambda: verdict(port) == ("/member: 503\n", 1), "a witness without a leader is not")
+
+
+@pytest.mark.parametrize("asks", ["nothing", "http-bind", "http-port", "HAMOK_DEFAULTS"])
+def test_http_port_is_on_loopback_unless_asked_for(asks):
+    port = nodes.free_port([])
+    arguments = {"http-bind": ["--http-bind", "127.0.0.2"], "http-port": ["--http-port", str(port)]}.get(asks, [])
+    environment = {"HAMOK_DEFAULTS": "http-bind 127.0.0.2"} if asks == "HAMOK_DEFAULTS" else {}
+    with server("--bind", "127.0.0.1", "127.0.0.2", *arguments, HAMOK_HTTP_PORT=str(port), **environment) as connection:
+        expect(connection.do("DBSIZE"), 0, "the node serves")
+        with socket.socket() as probe:
+            expect(probe.connect_ex(("127.0.0.2", port)) == 0, asks != "nothing", "the port is open at another address")
 
 
 def test_health_with_service_link(directory):

@@ -334,6 +334,7 @@ dir /data
 bind * -::*
 protected-mode no
 http-port 9121
+http-bind * -::*
 maxmemory {{ kindIs "string" .Values.maxmemory | ternary .Values.maxmemory (int64 .Values.maxmemory) }}
 raft-secret-file /etc/hamok/raft-secret
 {{- if include "hamok.hasClusterMode" . }}

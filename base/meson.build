@@ -18,6 +18,7 @@ base_sources = files(
   'number.c',
   'offset_index.c',
   'packed.c',
+  'pem.c',
   'printable.c',
   'random.c',
   'region.c',

@@ -11,14 +11,18 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/pem.h"
 #include "src/admin/core/text.h"
+#include "src/admin/terminal.h"
 
 enum { CANDIDATES_MAX = 8, READ_BYTES = 64 * 1024, WRITE_BYTES_MAX = 1 << 20 };
+enum { PEM_BYTES_MAX = 1 << 20 };
 
 enum phase { RESOLVING, CONNECTING, HANDSHAKING, LOGGING_IN, READY, FAILED };
 
@@ -79,16 +83,46 @@ static const char *tls_error(void) {
     return reason != NULL ? reason : "the server has closed the connection";
 }
 
+/* OpenSSL's reasons, such as "unsupported", do not say what a file contains. */
+static const char *describe_file(const char *path, enum pem_kind kind) {
+    const char *problem = tls_error();
+    struct stat status;
+    struct buffer text = {0};
+    FILE *file = stat(path, &status) == 0 && S_ISREG(status.st_mode) ? fopen(path, "re") : NULL;
+    if (file != NULL) {
+        text.size = fread(buffer_reserve(&text, PEM_BYTES_MAX), 1, PEM_BYTES_MAX, file);
+        fclose(file);
+        const char *found = pem_problem(buffer_bytes(&text), kind);
+        if (found != NULL)
+            problem = found;
+        else if (kind == PEM_KEY && pem_is_encrypted(buffer_bytes(&text)))
+            problem = "the key is encrypted: type its passphrase at the prompt, or decrypt it "
+                      "with openssl pkey";
+    }
+    buffer_clear(&text);
+    return formatted("%s: %s", path, problem);
+}
+
+static const char *load_files(SSL_CTX *tls, const struct tls_files *files) {
+    if (files->ca == NULL && SSL_CTX_set_default_verify_paths(tls) != 1)
+        return formatted("the system's CAs: %s", tls_error());
+    if (files->ca != NULL && SSL_CTX_load_verify_locations(tls, files->ca, NULL) != 1)
+        return describe_file(files->ca, PEM_CERTIFICATE);
+    if (files->certificate == NULL) return NULL;
+    if (SSL_CTX_use_certificate_chain_file(tls, files->certificate) != 1)
+        return describe_file(files->certificate, PEM_CERTIFICATE);
+    if (SSL_CTX_use_PrivateKey_file(tls, files->key, SSL_FILETYPE_PEM) != 1 &&
+        ERR_GET_LIB(ERR_peek_error()) != ERR_LIB_X509)
+        return describe_file(files->key, PEM_KEY);
+    if (SSL_CTX_check_private_key(tls) == 1) return NULL;
+    return formatted("%s: the key does not match the certificate %s", files->key,
+                     files->certificate);
+}
+
 struct ssl_ctx_st *connection_load_tls(const struct tls_files *files, const char **error) {
     SSL_CTX *tls = SSL_CTX_new(TLS_client_method());
-    bool is_loaded = tls != NULL &&
-                     (files->ca == NULL ? SSL_CTX_set_default_verify_paths(tls)
-                                        : SSL_CTX_load_verify_locations(tls, files->ca, NULL)) == 1;
-    if (is_loaded && files->certificate != NULL)
-        is_loaded = SSL_CTX_use_certificate_chain_file(tls, files->certificate) == 1 &&
-                    SSL_CTX_use_PrivateKey_file(tls, files->key, SSL_FILETYPE_PEM) == 1;
-    if (!is_loaded) {
-        *error = tls_error();
+    *error = tls == NULL ? tls_error() : load_files(tls, files);
+    if (*error != NULL) {
         SSL_CTX_free(tls);
         return NULL;
     }

@@ -27,7 +27,7 @@ struct tls_files {
     const char *ca, *certificate, *key;
 };
 
-/* The settings for endpoint.tls, or NULL with the reason in `error`. */
+/* The settings for endpoint.tls, or NULL with the file and the reason in `error`. */
 struct ssl_ctx_st *connection_load_tls(const struct tls_files *files, const char **error);
 
 /* Begins to connect, and returns at once. */

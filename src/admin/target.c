@@ -132,11 +132,7 @@ static void load_tls(struct target *target) {
         misuse("give both --cert and --key", "a client certificate and its key belong together");
     const char *error;
     target->tls = connection_load_tls(files, &error);
-    if (target->tls == NULL)
-        misuse("check these files, which must be in PEM format", "cannot load %s%s: %s",
-               files->ca == NULL ? "the system's CAs" : files->ca,
-               files->key == NULL ? "" : formatted(", %s or %s", files->certificate, files->key),
-               error);
+    if (target->tls == NULL) misuse("check --cacert, --cert and --key", "cannot load %s", error);
 }
 
 const struct target *target_open(const struct invocation *invocation) {

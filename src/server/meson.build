@@ -19,7 +19,7 @@ bootstrap_plan_lib = static_library('bootstrap_plan', files('config/bootstrap_pl
 bootstrap_plan = declare_dependency(link_with: bootstrap_plan_lib, dependencies: [config, storages])
 
 durable_file_lib = static_library('durable_file', files('os/durable_file.c', 'os/file_access.c',
-    'os/open_file.c'), include_directories: root)
+    'os/open_file.c', 'os/text_file.c'), include_directories: root)
 
 # The disk's threads; on its own so that its test links it alone.
 threads = dependency('threads')
@@ -243,7 +243,6 @@ server_sources = files(
   'os/stopwatch.c',
   'os/symbols.c',
   'os/system_memory.c',
-  'os/text_file.c',
   'peer/address.c',
   'peer/frame_queue.c',
   'peer/host_table.c',

@@ -9,9 +9,12 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 
 #include "base/memory.h"
+#include "base/pem.h"
 #include "src/server/os/file_access.h"
+#include "src/server/os/text_file.h"
 
 /* At most so much is encrypted for one client in a turn, or decrypted: others wait meanwhile. */
 enum { TURN_BYTES_MAX = 256 * 1024, RECORD_BYTES_MAX = 16 * 1024, SEND_BYTES_MAX = 64 * 1024 };
@@ -114,12 +117,23 @@ static const char *reason_of_failure(void) {
     return reason != NULL ? reason : "no reason given";
 }
 
-static struct file_error reason_of_file(const char *path) {
-    unsigned long code = ERR_peek_error();
-    errno = ERR_GET_REASON(code);
-    if (ERR_SYSTEM_ERROR(code)) return file_error(path, NULL);
+/* OpenSSL's reasons, such as "unsupported", do not say what a file contains. A pipe cannot be read
+ * again. */
+static struct file_error reason_of_file(const char *path, enum pem_kind kind,
+                                        const char *if_encrypted) {
     struct file_error error;
     snprintf(error.text, sizeof(error.text), "%s", reason_of_failure());
+    struct stat status;
+    if (stat(path, &status) == 0 && S_ISFIFO(status.st_mode)) return error;
+    struct buffer text = {0};
+    if (!text_file_read(path, &text))
+        error = file_error(path, NULL);
+    else {
+        const char *problem = pem_problem(buffer_bytes(&text), kind);
+        if (problem == NULL && pem_is_encrypted(buffer_bytes(&text))) problem = if_encrypted;
+        if (problem != NULL) snprintf(error.text, sizeof(error.text), "%s", problem);
+    }
+    buffer_clear(&text);
     return error;
 }
 
@@ -198,10 +212,16 @@ static bool load_certificate(SSL_CTX *ssl, const struct tls_settings *settings,
     SSL_CTX_set_default_passwd_cb_userdata(ssl, (void *)(uintptr_t)settings->key_password);
     if (SSL_CTX_use_certificate_chain_file(ssl, certificate) != 1)
         return refuse(error, "%s-cert-file %s: %s", prefix, certificate,
-                      reason_of_file(certificate).text);
-    if (SSL_CTX_use_PrivateKey_file(ssl, key, SSL_FILETYPE_PEM) != 1)
-        return refuse(error, "%s-key-file %s: %s", prefix, key, reason_of_file(key).text);
-    /* An EC key beside an RSA certificate would be taken, and then nobody could connect. */
+                      reason_of_file(certificate, PEM_CERTIFICATE, NULL).text);
+    if (SSL_CTX_use_PrivateKey_file(ssl, key, SSL_FILETYPE_PEM) != 1 &&
+        ERR_GET_LIB(ERR_peek_error()) != ERR_LIB_X509) {
+        char locked[96];
+        snprintf(locked, sizeof(locked), "the key is encrypted, and %s-key-file-pass is %s", prefix,
+                 is_given(settings->key_password) ? "wrong" : "not set");
+        return refuse(error, "%s-key-file %s: %s", prefix, key,
+                      reason_of_file(key, PEM_KEY, locked).text);
+    }
+    /* Also for an EC key beside an RSA certificate, which OpenSSL loads without an error. */
     if (SSL_CTX_check_private_key(ssl) != 1)
         return refuse(error, "%s-key-file %s does not match the certificate %s", prefix, key,
                       certificate);
@@ -236,9 +256,10 @@ static bool load_authorities(SSL_CTX *ssl, const struct tls_settings *settings,
                       settings->directive);
     }
     if (SSL_CTX_load_verify_locations(ssl, file, directory) == 1) return true;
-    const char *path = file != NULL ? file : directory;
-    return refuse(error, "%s %s: %s", file != NULL ? "tls-ca-cert-file" : "tls-ca-cert-dir", path,
-                  reason_of_file(path).text);
+    if (file == NULL)
+        return refuse(error, "tls-ca-cert-dir %s: %s", directory, reason_of_failure());
+    return refuse(error, "tls-ca-cert-file %s: %s", file,
+                  reason_of_file(file, PEM_CERTIFICATE, NULL).text);
 }
 
 static bool load_groups(SSL_CTX *ssl, const char *path, struct buffer *error) {
@@ -248,7 +269,8 @@ static bool load_groups(SSL_CTX *ssl, const char *path, struct buffer *error) {
     BIO_free(file);
     if (parameters == NULL || SSL_CTX_set0_tmp_dh_pkey(ssl, parameters) != 1) {
         EVP_PKEY_free(parameters);
-        return refuse(error, "tls-dh-params-file %s: %s", path, reason_of_file(path).text);
+        return refuse(error, "tls-dh-params-file %s: %s", path,
+                      reason_of_file(path, PEM_PARAMETERS, NULL).text);
     }
     return true;
 }

@@ -59,7 +59,6 @@ static const struct {
     {"standalone-tls-port", OWN_MACHINE | DATA_NODE},
     {"maxmemory", DATA_NODE},
     {"min-replicas-to-write", DATA_NODE},
-    {"tls-cluster", WITH_TLS},
     {"tls-replication", WITH_TLS},
     {"tls-auth-clients", WITH_TLS},
     {"tls-ca-cert-file", WITH_TLS},
@@ -92,6 +91,10 @@ static int add_addresses(const struct membership *cluster, const struct node *mo
     const char *tls_port = membership_setting(cluster, model, "tls-port"),
                *http_bind = membership_setting(cluster, model, "http-bind");
     if (flags != 0 && has_plain_port) buffer_append_format(text, "tls-port %s\n", tls_port);
+    /* A line with the default would keep the links unencrypted after a later change to port 0. */
+    const char *tls_cluster = membership_setting(cluster, model, "tls-cluster");
+    if (tls_cluster[0] != '\0' && strcmp(tls_cluster, has_plain_port ? "no" : "auto") != 0)
+        buffer_append_format(text, "tls-cluster %s\n", tls_cluster);
     if (flags != 0 && http_bind[0] != '\0')
         buffer_append_format(text, "http-bind %s\n", own_bind(http_bind, "127.0.0.1"));
     return membership_setting(cluster, model, "tls-cert-file")[0] == '\0' ? flags

@@ -25,7 +25,7 @@
     DIRECTIVE(RAFT_SECRET,                                                                         \
         "The shared secret with which nodes authenticate each other. Use the same long, random "   \
         "string on every node, in all shards. A cluster with any non-loopback address requires "   \
-        "it or tls-cluster.")                                                                      \
+        "it or tls-cluster yes.")                                                                  \
     DIRECTIVE(RAFT_SECRET_FILE,                                                                    \
         "A file that contains raft-secret. It is read without one trailing newline, at start-up " \
         "and whenever it changes.") \
@@ -224,8 +224,9 @@
         "With CN, a client is authenticated without a password as the user named by its "          \
         "certificate's common name, if that user exists.")                                         \
     DIRECTIVE(TLS_CLUSTER,                                                                         \
-        "Whether this node uses TLS for its outgoing connections to other nodes. An incoming "     \
-        "connection uses TLS if the connecting node does.")                                        \
+        "Whether this node uses TLS for its outgoing connections to other nodes. With auto, it "   \
+        "does if it has port 0 and a tls-port. Only with yes do certificates replace "             \
+        "raft-secret.")                                                                            \
     DIRECTIVE(TLS_REPLICATION,                                                                     \
         "Whether this node uses TLS to connect to the source that REPLICAOF names. It also has "   \
         "the effect of tls-cluster.")                                                              \

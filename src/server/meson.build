@@ -232,6 +232,7 @@ server_sources = files(
   'net/connector.c',
   'net/credentials.c',
   'net/name_lookup.c',
+  'net/socket_owner.c',
   'net/sockets.c',
   'net/tls_worker.c',
   'os/crash.c',

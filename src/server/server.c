@@ -253,13 +253,22 @@ static void exit_if_stalled(struct server *server) {
     _exit(1);
 }
 
+static void fail_startup(struct server *server) {
+    server->event_loop->exit_status = 1;
+    server_stop(server, (struct stop_options){.now = true, .failover = true, .nosave = true});
+}
+
 /* Returns whether commands that have waited may run now. */
 static bool tend_startup(struct server *server) {
-    struct startup_outcome outcome = startup_driver_tend(server);
-    if (outcome.must_exit && server->stop_phase == STOP_NONE) {
-        server->event_loop->exit_status = 1;
-        server_stop(server, (struct stop_options){.now = true, .failover = true, .nosave = true});
+    struct buffer error = {0};
+    if (!server->startup->is_ready && server->stop_phase == STOP_NONE &&
+        replica_serves(server->replica) && !cluster_check_links(server, &error)) {
+        log_line(&server->log, LOG_LEVEL_WARNING, "Can't start: %.*s", (int)error.size, error.data);
+        buffer_clear(&error);
+        fail_startup(server);
     }
+    struct startup_outcome outcome = startup_driver_tend(server);
+    if (outcome.must_exit && server->stop_phase == STOP_NONE) fail_startup(server);
     return outcome.has_opened;
 }
 
@@ -540,7 +549,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     witness_tend_logins(server, &server->event_loop->witness_is_locked);
     clients_cron(server);
     listeners_resume(server);
-    credentials_cron(server->credentials);
+    credentials_cron(server->credentials, cluster_has_peers(server));
     login_log_cron(server);
     placeholder_log_update(&server->event_loop->placeholder_log, server);
     observer_describe_breakage(server, server->breakage, sizeof(server->breakage));

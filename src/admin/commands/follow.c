@@ -145,7 +145,8 @@ static bool is_set(const struct move *move, const struct node *node, const char 
 
 /* tls-replication also turns on TLS between the nodes, which must stay as it is. */
 static bool encrypts_links(const struct move *move, const struct node *node) {
-    return is_set(move, node, "tls-cluster", "yes") || is_set(move, node, "tls-replication", "yes");
+    return is_set(move, node, "tls-cluster", "yes") || is_set(move, node, "tls-cluster", "auto") ||
+           is_set(move, node, "tls-replication", "yes");
 }
 
 static void check_settings(const struct move *move, const struct node *node, const char *password) {
@@ -168,10 +169,11 @@ static void check_settings(const struct move *move, const struct node *node, con
 /* With replica-announced no, a Redis Sentinel never promotes the cluster. */
 static void configure(const struct move *move, const struct node *node, const char *password) {
     const struct endpoint *source = &move->redis.endpoint;
+    if (is_set(move, node, "tls-replication", "yes"))
+        request(move->target, node, WORDS("CONFIG", "SET", "tls-cluster", "yes"));
     request(move->target, node,
             WORDS("CONFIG", "SET", "masteruser", source->user ? source->user : "", "masterauth",
-                  password, "replica-announced", "no", "tls-cluster",
-                  encrypts_links(move, node) ? "yes" : "no", "tls-replication",
+                  password, "replica-announced", "no", "tls-replication",
                   source->tls != NULL ? "yes" : "no"));
 }
 

@@ -10,6 +10,7 @@
 #include "src/server/net/connector.h"
 #include "src/server/net/credentials.h"
 #include "src/server/net/name_lookup.h"
+#include "src/server/net/socket_owner.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/frame.h"
 #include "src/server/peer/handshake.h"
@@ -100,6 +101,11 @@ static void take_hello(const struct call *call, struct bytes body) {
     struct bytes proof = bytes_of(hello.proof, sizeof(hello.proof));
     if (!handshake_proof_holds(&terms, HANDSHAKE_ACCEPTOR, proof)) {
         note_trouble(place, "does not know our raft-secret");
+        return;
+    }
+    if (!server_guards_peers(place->server) && address_is_near(call->stream.fd) &&
+        !socket_owner_is_this_user(call->stream.fd)) {
+        note_trouble(place, socket_owner_problem);
         return;
     }
     struct address_probe_answer *answer = &place->probe.answers[place->probe.count++];

@@ -11,11 +11,14 @@
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/shard_contact.h"
 #include "src/server/config/bootstrap_plan.h"
+#include "src/server/net/credentials.h"
 #include "src/server/net/sockets.h"
 #include "src/server/os/file_access.h"
+#include "src/server/peer/address.h"
 #include "src/server/peer/peers.h"
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/state/startup_report.h"
+#include "storages/core/cluster/shard_state.h"
 
 enum { PATIENCE_ELECTIONS = 10, PATIENCE_MIN_MS = 6000, PEER_BACKLOG = 128 };
 
@@ -51,6 +54,30 @@ bool cluster_is_wanted(const struct server *server) {
     if (!identity_is_founded(&server->identity)) return cluster_is_joining(server) || lists_peers;
     return identity_known(&server->identity).count > 1 ||
            ((has_secret(server) || lists_peers) && has_peer_port(server));
+}
+
+bool cluster_has_peers(const struct server *server) {
+    const struct shard_state *shards = storages_shards(replica_storages(server->replica));
+    return identity_known(&server->identity).count > 1 ||
+           (shards != NULL && shard_state_count_listed(shards) > 1) || cluster_is_joining(server) ||
+           strchr(CONFIG_STRING(&server->config, CLUSTER), ',') != NULL ||
+           CONFIG_STRING(&server->config, CLUSTER_MEET)[0] != '\0';
+}
+
+static bool check_certificates(const struct server *server, const char *host,
+                               struct buffer *error) {
+    return credentials_check_links(&server->config, credentials_contexts(server->credentials), host,
+                                   error);
+}
+
+bool cluster_check_links(const struct server *server, struct buffer *error) {
+    if (!cluster_has_peers(server)) return true;
+    struct founding_address own = {0};
+    if (shard_contact_is_single_node(server))
+        own = shard_contact_address_of(server, &replica_members(server->replica)->at[0]);
+    /* The first remote peer replaces a loopback address. */
+    bool is_known = own.port != 0 && !address_is_loopback(own.host);
+    return check_certificates(server, is_known ? own.host : NULL, error);
 }
 
 /* --- the peer port -----------------------------------------------------------------------------
@@ -279,6 +306,7 @@ static void configure_links(struct server *server, struct peers_config *config) 
 }
 
 bool cluster_open_port_for_shards(struct server *server, struct buffer *error) {
+    if (!check_certificates(server, NULL, error)) return false;
     if (server->peers != NULL) return true;
     struct peers_config config = {
         .loop = server->loop, .identity = &server->identity, .is_for_shards_only = true};

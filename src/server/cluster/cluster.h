@@ -11,6 +11,11 @@ bool cluster_is_wanted(const struct server *server);
 bool cluster_is_joining(const struct server *server);
 /* Why it has no cluster yet, with the remedy if there is one; otherwise empty. Lent. */
 const char *cluster_waiting_reason(const struct server *server);
+/* Whether there are other members or shards, or the configuration asks for them. Needs the replica.
+ */
+bool cluster_has_peers(const struct server *server);
+/* credentials_check_links() for the peers that only the log knows of, such as other shards. */
+bool cluster_check_links(const struct server *server, struct buffer *error) MUST_USE;
 void cluster_log_unused_directives(const struct server *server);
 /* False, with one line in `error`, if this machine can't be what --cluster or --join say. For a new
  * directory: before anything is written there. */

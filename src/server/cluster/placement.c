@@ -7,6 +7,7 @@
 #include "src/server/cluster/own_address.h"
 #include "src/server/config/config_file.h"
 #include "src/server/disk/own_files.h"
+#include "src/server/net/credentials.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/host_table.h"
@@ -296,6 +297,21 @@ static void find_remote_host(const struct server *server, struct host_table *hos
 
 /* --- waiting for names ------------------------------------------------------------------------ */
 
+/* A single node may open its peer port with any certificate, and then admits no other node. */
+static bool check_certificates(const struct server *server, const struct placement *placement,
+                               struct buffer *error) {
+    const struct identity *identity = &server->identity;
+    const char *host = placement->own.host[0] != '\0' ? placement->own.host : NULL;
+    if (identity_is_founded(identity) && identity_known(identity).count > 1) {
+        const struct identity_member *self = identity_member(identity, identity->id);
+        host = self == NULL ? NULL : self->host;
+    } else if (placement->count <= 1 && (identity_is_founded(identity) || placement->self == 0)) {
+        return true;
+    }
+    return credentials_check_links(&server->config, credentials_contexts(server->credentials), host,
+                                   error);
+}
+
 static enum outcome run_pass(const struct server *server, struct host_table *hosts,
                              struct placement *placement, struct buffer *error) {
     bool is_member = identity_is_founded(&server->identity);
@@ -309,6 +325,8 @@ static enum outcome run_pass(const struct server *server, struct host_table *hos
                                     "tls-cluster yes: use the same setting on all nodes");
         return OUTCOME_WRONG;
     }
+    if (outcome != OUTCOME_WRONG && !check_certificates(server, placement, error))
+        return OUTCOME_WRONG;
     if (outcome == OUTCOME_FOUND && !host_table_is_pending(hosts)) outcome = OUTCOME_SETTLED;
     if (outcome != OUTCOME_WRONG) find_remote_host(server, hosts, placement);
     return outcome;

@@ -15,8 +15,7 @@ static bool has_met(const struct server *server) {
 /* --- the peer port of a single node ----------------------------------------------------------- */
 
 bool shard_port_open(struct server *server, struct buffer *error) {
-    if (server->peers != NULL) return true;
-    server->shard_port.is_stale = false;
+    if (server->peers == NULL) server->shard_port.is_stale = false;
     return cluster_open_port_for_shards(server, error);
 }
 

@@ -56,11 +56,15 @@ static bool matches_any(const struct command_call *call, const char *name, bool 
 }
 
 static void reply_pair(struct command_call *call, enum config_id id, struct bytes name) {
+    const struct config *config = &call_server(call)->config;
     struct buffer value = {0};
     if (id == CONFIG_CLUSTER_ENABLED_ROW && appearance_is_standalone(call_client(call)))
         config_print_number(id, 0, &value);
+    else if (id == CONFIG_TLS_CLUSTER_ROW && config->values[id].number == CONFIG_TLS_AUTO &&
+             config_link_tls(config) != CONFIG_TLS_AUTO)
+        config_print_number(id, CONFIG_TLS_NO, &value); /* as in Redis, where auto has no effect */
     else
-        config_print(&call_server(call)->config, id, &value);
+        config_print(config, id, &value);
     reply_bulk(call->reply, name);
     reply_bulk(call->reply, buffer_bytes(&value));
     buffer_clear(&value);

@@ -78,6 +78,8 @@ CONFIG_CHOICES(port_mode) = {
 CONFIG_CHOICES(pipeline_order) = {
     {"connection", CONFIG_ORDER_CONNECTION}, {"slot", CONFIG_ORDER_SLOT}, {NULL, 0}};
 CONFIG_CHOICES(tls_clients) = {{"no", 0}, {"yes", 1}, {"optional", 2}, {NULL, 0}};
+CONFIG_CHOICES(tls_links) = {
+    {"no", CONFIG_TLS_NO}, {"yes", CONFIG_TLS_YES}, {"auto", CONFIG_TLS_AUTO}, {NULL, 0}};
 CONFIG_CHOICES(certified_user) = {{"off", 0}, {"CN", 1}, {NULL, 0}};
 CONFIG_CHOICES(log_format) = {{"legacy", 0}, {"logfmt", 1}, {"json", 2}, {NULL, 0}};
 CONFIG_CHOICES(timestamp_format) = {{"legacy", 0}, {"iso8601", 1}, {"milliseconds", 2}, {NULL, 0}};
@@ -1032,12 +1034,16 @@ bool config_is_unenforced(const struct config *config, enum config_id id) {
     return (config_rows[id].flags & CONFIG_RESTRICTS) != 0 && !config_is_standard(config, id);
 }
 
-bool config_encrypts_links(const struct config *config) {
-    return CONFIG_IS_ON(config, TLS_CLUSTER) || CONFIG_IS_ON(config, TLS_REPLICATION);
+enum config_tls config_link_tls(const struct config *config) {
+    if (CONFIG_IS_ON(config, TLS_REPLICATION)) return CONFIG_TLS_YES;
+    enum config_tls chosen = (enum config_tls)CONFIG_NUMBER(config, TLS_CLUSTER);
+    bool is_tls_only = CONFIG_NUMBER(config, PORT) == 0 && CONFIG_NUMBER(config, TLS_PORT) != 0;
+    return chosen == CONFIG_TLS_AUTO && !is_tls_only ? CONFIG_TLS_NO : chosen;
 }
 
 bool config_guards_peers(const struct config *config) {
-    return CONFIG_STRING(config, RAFT_SECRET)[0] != '\0' || config_encrypts_links(config);
+    return CONFIG_STRING(config, RAFT_SECRET)[0] != '\0' ||
+           config_link_tls(config) == CONFIG_TLS_YES;
 }
 
 int64_t config_own_port(const struct config *config) {

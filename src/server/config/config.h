@@ -50,6 +50,7 @@ enum config_sync { CONFIG_SYNC_EACH_SECOND, CONFIG_SYNC_ALWAYS, CONFIG_SYNC_NEVE
 enum config_role { CONFIG_ROLE_DATA, CONFIG_ROLE_WITNESS };
 enum config_port_mode { CONFIG_PORT_MODE_CLUSTER, CONFIG_PORT_MODE_STANDALONE };
 enum config_pipeline_order { CONFIG_ORDER_CONNECTION, CONFIG_ORDER_SLOT };
+enum config_tls { CONFIG_TLS_NO, CONFIG_TLS_YES, CONFIG_TLS_AUTO };
 enum config_read_mode { CONFIG_READ_LEASE, CONFIG_READ_INDEX, CONFIG_READ_LOCAL };
 
 struct config_choice {
@@ -164,8 +165,10 @@ bool config_is_standard(const struct config *config, enum config_id id);
 /* Whether the value promises a restriction that is not enforced, which deserves a warning. */
 bool config_is_unenforced(const struct config *config, enum config_id id);
 bool config_is_equal(const struct config *a, const struct config *b, enum config_id id);
-/* Connections that this node dials to others are encrypted. Redis tells two kinds of them apart. */
-bool config_encrypts_links(const struct config *config);
+/* TLS on the connections that this node dials. AUTO, the default of a node with only a TLS port,
+ * encrypts them but lets no certificate replace raft-secret, because clients have certificates too.
+ */
+enum config_tls config_link_tls(const struct config *config);
 /* Other nodes have to prove who they are: by a secret, or by a certificate for their address. */
 bool config_guards_peers(const struct config *config);
 /* Whether it has `enabled-modules` or a `loadmodule` line. */

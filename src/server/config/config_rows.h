@@ -451,7 +451,7 @@
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
     /* TLS */                                                                                      \
     X(TLS_PORT, "tls-port", NULL, "0", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))          \
-    X(TLS_CLUSTER, "tls-cluster", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                 \
+    X(TLS_CLUSTER, "tls-cluster", NULL, "auto", CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(tls_links)) \
     X(TLS_REPLICATION, "tls-replication", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)         \
     X(TLS_CERT_FILE, "tls-cert-file", NULL, "",                                                    \
       CONFIG_MUTABLE | CONFIG_CONTENTS, NULL, CONFIG_ANY_TEXT)                                     \

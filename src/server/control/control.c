@@ -7,6 +7,7 @@
 #include "src/server/client/appearance.h"
 #include "src/server/client/client.h"
 #include "src/server/client/listener.h"
+#include "src/server/cluster/cluster.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/shard_port.h"
@@ -287,7 +288,7 @@ static const enum config_id tls_rows[] = {
 static enum config_id differing_tls_row(const struct config *one, const struct config *other) {
     for (size_t i = 0; i < COUNT_OF(tls_rows); i++)
         if (!config_is_equal(one, other, tls_rows[i])) return tls_rows[i];
-    return CONFIG_ROW_COUNT;
+    return config_link_tls(one) != config_link_tls(other) ? CONFIG_PORT_ROW : CONFIG_ROW_COUNT;
 }
 
 static enum config_id changed_tls_row(const struct server *server, const struct config *wanted) {
@@ -316,6 +317,11 @@ static bool take_credentials(const struct server *server, const struct config *w
     }
     *contexts = files->contexts;
     files->contexts = (struct credentials_contexts){0};
+    if (files->has_succeeded && cluster_has_peers(server) &&
+        !credentials_check_links(wanted, contexts, NULL, &files->error)) {
+        credentials_clear(contexts);
+        files->has_succeeded = false;
+    }
     if (!files->has_succeeded)
         buffer_append_format(error, "Unable to update TLS configuration. Check server logs. (%.*s)",
                              (int)files->error.size, files->error.data);

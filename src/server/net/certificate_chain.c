@@ -59,14 +59,32 @@ static int note_error(int is_valid, X509_STORE_CTX *verification) {
     return 1;
 }
 
-static struct verdict verify_at(SSL_CTX *ssl, int64_t at_s) {
+static X509_STORE_CTX *begin_verification(SSL_CTX *ssl) {
     X509 *leaf = SSL_CTX_get0_certificate(ssl);
     STACK_OF(X509) *sent = NULL;
     SSL_CTX_get0_chain_certs(ssl, &sent);
-    struct verdict verdict = {.expiry.at_s = certificate_unix_time(X509_get0_notAfter(leaf))};
     X509_STORE_CTX *verification = X509_STORE_CTX_new();
     CHECK(verification != NULL);
     CHECK(X509_STORE_CTX_init(verification, SSL_CTX_get_cert_store(ssl), leaf, sent) == 1);
+    return verification;
+}
+
+const char *certificate_chain_problem(SSL_CTX *ssl, bool as_client) {
+    X509_STORE_CTX *verification = begin_verification(ssl);
+    X509_STORE_CTX_set_default(verification, as_client ? "ssl_client" : "ssl_server");
+    X509_STORE_CTX_set_flags(verification, X509_V_FLAG_NO_CHECK_TIME);
+    bool is_accepted = X509_verify_cert(verification) == 1;
+    int error = X509_STORE_CTX_get_error(verification);
+    X509_STORE_CTX_free(verification);
+    ERR_clear_error();
+    return is_accepted ? NULL : X509_verify_cert_error_string(error);
+}
+
+static struct verdict verify_at(SSL_CTX *ssl, int64_t at_s) {
+    X509_STORE_CTX *verification = begin_verification(ssl);
+    const X509 *leaf = X509_STORE_CTX_get0_cert(verification);
+    const STACK_OF(X509) *sent = X509_STORE_CTX_get0_untrusted(verification);
+    struct verdict verdict = {.expiry.at_s = certificate_unix_time(X509_get0_notAfter(leaf))};
     X509_STORE_CTX_set_app_data(verification, &verdict);
     X509_STORE_CTX_set_verify_cb(verification, note_error);
     X509_STORE_CTX_set_time(verification, 0, (time_t)at_s);

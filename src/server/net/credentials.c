@@ -1,6 +1,8 @@
 /* credentials.c: see credentials.h. */
 #include "src/server/net/credentials.h"
 
+#include <stdio.h>
+
 #include "base/memory.h"
 #include "src/server/config/client_ports.h"
 #include "src/server/os/clock.h"
@@ -42,7 +44,7 @@ struct credentials {
     struct file_stamp loaded[FILES], seen[FILES];
     struct ev_loop *loop;
     struct file_check check;
-    bool wants_renewal;
+    bool wants_renewal, has_peers;
     uint64_t looked_us;
     int64_t retry_at_s; /* Unix time at which a failed reload is repeated; 0: none has failed */
     int64_t told_day[CERTIFICATES]; /* the last day on which its expiry was logged */
@@ -109,17 +111,22 @@ static struct tls_settings settings_of(const struct config *config) {
     };
 }
 
-/* Nodes always show each other a certificate. */
-static bool read_for_nodes(const struct config *config, struct credentials_contexts *contexts,
-                           struct buffer *error) {
+static struct tls_settings settings_for_nodes(const struct config *config) {
     struct tls_settings settings = settings_of(config);
-    settings.authentication = TLS_CLIENTS_NEED_CERTIFICATE;
+    settings.authentication = TLS_CLIENTS_NEED_CERTIFICATE; /* Nodes always show one. */
     settings.directive = "tls-cluster";
     settings.remembers_sessions = false;
-    contexts->accepting = tls_context_create(&settings, error);
-    if (contexts->accepting == NULL) return false;
-    if (!config_encrypts_links(config)) return true;
-    if (CONFIG_STRING(config, TLS_CLIENT_CERT_FILE)[0] != '\0') {
+    return settings;
+}
+
+static bool has_client_certificate(const struct config *config) {
+    return CONFIG_STRING(config, TLS_CLIENT_CERT_FILE)[0] != '\0';
+}
+
+static bool read_for_dialling(const struct config *config, struct credentials_contexts *contexts,
+                              struct buffer *error) {
+    struct tls_settings settings = settings_for_nodes(config);
+    if (has_client_certificate(config)) {
         settings.is_client_certificate = true;
         settings.certificate = CONFIG_STRING(config, TLS_CLIENT_CERT_FILE);
         settings.key = CONFIG_STRING(config, TLS_CLIENT_KEY_FILE);
@@ -134,18 +141,79 @@ static bool has_authority(const struct config *config) {
            CONFIG_STRING(config, TLS_CA_CERT_DIR)[0] != '\0';
 }
 
+/* The certificate that the node shows to the nodes that it dials, or to those that dial it. */
+static void name_certificate(const struct config *config, bool as_client, struct buffer *out) {
+    enum config_id row = certificate_rows[as_client && has_client_certificate(config)];
+    buffer_append_format(out, "%s %s", config_rows[row].name, config->values[row].text);
+}
+
+static bool check_use(const struct config *config, const struct tls_context *context,
+                      bool as_client, struct buffer *problem) {
+    const char *reason = tls_context_problem(context, as_client);
+    if (reason == NULL) return true;
+    name_certificate(config, as_client, problem);
+    buffer_append_format(problem, " is not valid for a TLS %s under this node's CA (%s)",
+                         as_client ? "client" : "server", reason);
+    return false;
+}
+
+/* A failure is only noted, because a node without peers needs no links. */
+static void read_for_automatic_links(const struct config *config,
+                                     struct credentials_contexts *contexts) {
+    struct buffer problem = {0};
+    if (contexts->accepting == NULL)
+        buffer_append_format(&problem, "tls-ca-cert-file is missing");
+    else if (check_use(config, contexts->accepting, false, &problem) &&
+             read_for_dialling(config, contexts, &problem) &&
+             check_use(config, contexts->dialling, true, &problem))
+        return;
+    snprintf(contexts->link_problem, sizeof(contexts->link_problem), "%.*s", (int)problem.size,
+             problem.data);
+    buffer_clear(&problem);
+    tls_context_destroy(contexts->dialling);
+    contexts->dialling = NULL;
+}
+
+bool credentials_check_links(const struct config *config,
+                             const struct credentials_contexts *contexts, const char *host,
+                             struct buffer *error) {
+    if (config_link_tls(config) != CONFIG_TLS_AUTO) return true;
+    bool is_usable = contexts->link_problem[0] == '\0';
+    bool server_is_named =
+        is_usable && (host == NULL || tls_context_is_named(contexts->accepting, host));
+    if (server_is_named && (host == NULL || config_guards_peers(config) ||
+                            tls_context_is_named(contexts->dialling, host)))
+        return true;
+    buffer_append_format(error, "with port 0, the links between nodes use TLS, but %s",
+                         contexts->link_problem);
+    if (is_usable) {
+        name_certificate(config, server_is_named, error);
+        buffer_append_format(error, " does not name this node's host %s", host);
+    }
+    buffer_append_format(error, ": correct that, or set tls-cluster no on all nodes to leave the "
+                                "links unencrypted");
+    return false;
+}
+
 bool credentials_read(const struct config *config, struct credentials_contexts *contexts,
                       struct buffer *error) {
     bool serves_clients =
         client_ports_use(config, true) || CONFIG_NUMBER(config, SENTINEL_TLS_PORT) != 0;
-    bool dials = config_encrypts_links(config);
+    bool dials = config_link_tls(config) == CONFIG_TLS_YES;
     bool may_accept = CONFIG_STRING(config, TLS_CERT_FILE)[0] != '\0' && has_authority(config);
     struct tls_settings settings = settings_of(config);
     *contexts = (struct credentials_contexts){0};
     stamp_files(config, contexts->stamps);
     if (serves_clients) contexts->clients = tls_context_create(&settings, error);
     bool is_good = !serves_clients || contexts->clients != NULL;
-    if (is_good && (dials || may_accept)) is_good = read_for_nodes(config, contexts, error);
+    if (is_good && (dials || may_accept)) {
+        settings = settings_for_nodes(config);
+        contexts->accepting = tls_context_create(&settings, error);
+        is_good =
+            contexts->accepting != NULL && (!dials || read_for_dialling(config, contexts, error));
+    }
+    if (is_good && config_link_tls(config) == CONFIG_TLS_AUTO)
+        read_for_automatic_links(config, contexts);
     if (is_good || !(serves_clients || dials)) return true;
     credentials_clear(contexts);
     return false;
@@ -273,6 +341,8 @@ static void end_reload(struct credentials *credentials) {
     credentials->retry_at_s = now_s() + retry_s;
     memcpy(credentials->loaded, check->contexts.stamps, sizeof(credentials->loaded));
     if (check->is_read && check->error.size == 0 &&
+        (!credentials->has_peers ||
+         credentials_check_links(&check->config, &check->contexts, NULL, &check->error)) &&
         check_validity(credentials, &check->contexts, &credentials->retry_at_s, &check->error)) {
         credentials_use(credentials, &check->contexts);
         check->contexts = (struct credentials_contexts){0};
@@ -340,7 +410,8 @@ void credentials_log_expiry(struct credentials *credentials) {
         tell_of_expiry(credentials, which);
 }
 
-void credentials_cron(struct credentials *credentials) {
+void credentials_cron(struct credentials *credentials, bool has_peers) {
+    credentials->has_peers = has_peers;
     uint64_t now_us = clock_us();
     if (!names_certificate(credentials) || now_us - credentials->looked_us < look_us) return;
     credentials->looked_us = now_us;

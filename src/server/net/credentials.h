@@ -37,6 +37,9 @@ struct credentials_contexts {
     struct tls_context *clients;   /* who come to tls-port */
     struct tls_context *accepting; /* other nodes that dial this one */
     struct tls_context *dialling;  /* other nodes: as tls-cluster wants it */
+    /* Why there is no `dialling` despite CONFIG_TLS_AUTO; otherwise empty. The node can then have
+     * no peers. */
+    char link_problem[512];
     /* From before the files were read, so that a change meanwhile causes a reload. */
     struct file_stamp stamps[CREDENTIALS_FILES];
 };
@@ -45,6 +48,11 @@ struct credentials_contexts {
  * wanted needs the files, but they can't be used. Any thread may call it. */
 bool credentials_read(const struct config *config, struct credentials_contexts *contexts,
                       struct buffer *error) MUST_USE;
+/* For a node with peers: false, with one line in `error`, if CONFIG_TLS_AUTO applies and these
+ * certificates cannot serve the links. `host` is the node's own, or NULL if that is not known. */
+bool credentials_check_links(const struct config *config,
+                             const struct credentials_contexts *contexts, const char *host,
+                             struct buffer *error) MUST_USE;
 void credentials_clear(struct credentials_contexts *contexts);
 /* Puts them in force, and takes them over. */
 void credentials_use(struct credentials *credentials, const struct credentials_contexts *contexts);
@@ -62,5 +70,5 @@ void credentials_renew(struct credentials *credentials);
 /* Warns of each certificate that expires soon, at most once a day. */
 void credentials_log_expiry(struct credentials *credentials);
 /* About once a second: has a thread look at the files, and tells of a certificate that soon
- * expires. */
-void credentials_cron(struct credentials *credentials);
+ * expires. With `has_peers`, a reload must pass credentials_check_links(). */
+void credentials_cron(struct credentials *credentials, bool has_peers);

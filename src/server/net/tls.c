@@ -338,6 +338,19 @@ const struct chain_expiry *tls_context_chain_expiry(const struct tls_context *co
     return &context->chain_expiry;
 }
 
+const char *tls_context_problem(const struct tls_context *context, bool as_client) {
+    return certificate_chain_problem(context->ssl, as_client);
+}
+
+static bool is_named(X509 *certificate, const char *host) {
+    return certificate != NULL && (X509_check_ip_asc(certificate, host, 0) == 1 ||
+                                   X509_check_host(certificate, host, 0, 0, NULL) == 1);
+}
+
+bool tls_context_is_named(const struct tls_context *context, const char *host) {
+    return is_named(SSL_CTX_get0_certificate(context->ssl), host);
+}
+
 int64_t tls_context_expiry(const struct tls_context *context) {
     return certificate_unix_time(X509_get0_notAfter(SSL_CTX_get0_certificate(context->ssl)));
 }
@@ -413,12 +426,7 @@ enum tls_progress tls_greet(struct tls *tls, struct buffer *reason) {
 }
 
 bool tls_is_named(const struct tls *tls, const char *host) {
-    X509 *certificate = SSL_get1_peer_certificate(tls->ssl);
-    if (certificate == NULL) return false;
-    bool is_named = X509_check_ip_asc(certificate, host, 0) == 1 ||
-                    X509_check_host(certificate, host, 0, 0, NULL) == 1;
-    X509_free(certificate);
-    return is_named;
+    return is_named(SSL_get0_peer_certificate(tls->ssl), host);
 }
 
 static bool append_common_name(const X509 *certificate, struct buffer *name) {

@@ -44,6 +44,10 @@ int64_t tls_context_expiry(const struct tls_context *context);
 int64_t tls_context_valid_from(const struct tls_context *context);
 /* The first expiry among its certificate and the CAs that it depends on. */
 const struct chain_expiry *tls_context_chain_expiry(const struct tls_context *context);
+/* See certificate_chain_problem(). */
+const char *tls_context_problem(const struct tls_context *context, bool as_client);
+/* Whether its certificate is for this host, a name or a number. */
+bool tls_context_is_named(const struct tls_context *context, const char *host);
 
 struct tls;
 

@@ -8,9 +8,11 @@
  *
  * A member then says on its control link where it is (ADDRESS): whoever does not know it yet can
  * answer. A link between shards has one more step before WELCOME: see peer_shards.c. */
+#include <poll.h>
 #include <stdio.h>
 
 #include "src/replica/state/mend.h"
+#include "src/server/net/socket_owner.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers_internal.h"
 
@@ -126,17 +128,22 @@ static const char *hello_problem(const struct link *link, const struct hello *he
                                  uint32_t expected_id) {
     const struct peers *peers = link->peers;
     const struct identity *identity = own(peers);
-    bool is_unprotected = !has_secret(peers) && link->stream.tls == NULL;
-    if (is_unprotected && contexts_of(peers)->dialling != NULL) {
+    bool trusts_certificates = config_link_tls(peers->config.directives) == CONFIG_TLS_YES;
+    if (contexts_of(peers)->link_problem[0] != '\0') {
+        return "contacted a node whose certificate cannot encrypt the links: correct it, or set "
+               "tls-cluster no on all nodes";
+    }
+    if (trusts_certificates && !has_secret(peers) && link->stream.tls == NULL) {
         return "does not use TLS, and no raft-secret is set: set tls-cluster yes on all nodes";
     }
-    if (is_unprotected && link->accepted && !address_is_near(link->stream.fd)) {
-        return "connects from another machine, and no raft-secret is set: set the same one on all "
-               "nodes";
+    bool is_unprotected = !config_guards_peers(peers->config.directives);
+    if (is_unprotected && !address_is_near(link->stream.fd)) {
+        return link->accepted ? "connects from another machine, and no raft-secret is set: set the "
+                                "same one on all nodes"
+                              : "is not a loopback address, and no raft-secret is set: set the "
+                                "same one on all nodes";
     }
-    if (is_unprotected && link->destination != NULL && !address_is_near(link->stream.fd))
-        return "is not a loopback address, and no raft-secret is set: set the same one on all "
-               "nodes";
+    if (is_unprotected && !socket_owner_is_this_user(link->stream.fd)) return socket_owner_problem;
     if (agree_on_protocol(link, hello) == 0) {
         return "supports no peer protocol version in common with this node: upgrade the older "
                "nodes, one release at a time";
@@ -172,8 +179,16 @@ void send_and_close(struct link *link, enum frame_kind kind, const char *text) {
     }
 }
 
+/* The owner of a closed socket is unknown. That is no fault, and usual after a pause of this node.
+ */
+static bool has_hung_up(const struct link *link, const char *problem) {
+    struct pollfd polled = {.fd = link->stream.fd, .events = POLLRDHUP};
+    return problem == socket_owner_problem && poll(&polled, 1, 0) == 1;
+}
+
 static void refuse(struct link *link, const char *problem) {
-    if (problem != came_too_early) complain_of_accepted(link, problem);
+    if (problem != came_too_early && !has_hung_up(link, problem))
+        complain_of_accepted(link, problem);
     send_and_close(link, FRAME_REFUSAL, problem);
 }
 
@@ -194,7 +209,7 @@ bool dialler_takes_hello(struct link *link, struct bytes body) {
     hello.purpose = link->purpose;
     const char *problem = hello_problem(link, &hello, link->position + 1);
     if (problem != NULL) {
-        complain_of(link, problem);
+        if (!has_hung_up(link, problem)) complain_of(link, problem);
         link_close(link);
         return false;
     }

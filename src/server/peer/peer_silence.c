@@ -56,6 +56,9 @@ static void redial(struct link *link) {
 }
 
 static void tick_dialled(struct link *link) {
+    bool must_encrypt = config_link_tls(link->peers->config.directives) == CONFIG_TLS_AUTO;
+    /* CONFIG SET has closed the plain port. */
+    if (must_encrypt && link->state == LINK_READY && link->stream.tls == NULL) link_close(link);
     if (link->state != LINK_READY || (!link_has_pings(link) && !is_guest(link))) return;
     if (!is_busy(peer_of(link)) && ++link->silent_ticks > patience_ticks(link->peers))
         redial(link);

@@ -5,7 +5,7 @@
  * what it accepts it only reads and acknowledges. So a heartbeat never waits behind an entry.
  * Frames carry a size and a checksum (XXH3) of their head; entries behind the head verify
  * themselves (entry.h). A handshake proves version, cluster, node and, with a secret, its knowledge
- * by HMAC-SHA256 over both nonces. With `tls-cluster` a link that this node dials is encrypted
+ * by HMAC-SHA256 over both nonces. With config_link_tls() a link that this node dials is encrypted
  * first; an accepted one is as the other node has begun it. Names are resolved anew at each
  * connect, off the loop; reconnects back off up to a second.
  *

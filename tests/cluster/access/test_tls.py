@@ -280,7 +280,7 @@ def test_three_nodes(folder):
     try:
         for node, port in zip(cluster.nodes, ports):
             at = node.command.index("--port")
-            node.command[at:at + 2] = ["--port", "0", *directives(folder, port)]
+            node.command[at:at + 2] = ["--port", "0", *directives(folder, port), "--tls-cluster", "no"]
             node.start()
         check(comes_true(lambda: write(ports, folder, "first")), "three nodes without a plain port")
         check(all(encrypted_links(port, folder) == 0 for port in ports), "plain between nodes")

@@ -36,7 +36,8 @@ def folder():
     subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=server "
                    "-keyout server-only.key -out server-only.crt -CA ca.crt -CAkey ca.key "
                    "-addext basicConstraints=CA:false -addext extendedKeyUsage=serverAuth "
-                   "-addext subjectAltName=DNS:localhost,IP:127.0.0.1".split(), cwd=path, check=True, capture_output=True)
+                   "-addext subjectAltName=DNS:localhost,IP:127.0.0.1".split(),
+                   cwd=path, check=True, capture_output=True)
     return path
 
 
@@ -127,7 +128,8 @@ def test_single_node_starts_but_does_not_grow(folder, case, more):
     *names, cause = UNSUITABLE[case]
     (node,) = start(start(tls_only(1, files(folder, *names) + more)))
     port = nodes.free_port([])
-    reply = do(node, *(["CLUSTER", "MEET", "127.0.0.1", port] if more == SHARD else ["RAFT", "ADD", f"127.0.0.1:{port}"]))
+    command = f"CLUSTER MEET 127.0.0.1 {port}" if more == SHARD else f"RAFT ADD 127.0.0.1:{port}"
+    reply = do(node, *command.split())
     check(cause in reply and REMEDY in reply, reply)
     if more == SECRET:
         joining = nodes.Cluster(build.SERVER, 1, [*SECRET, "--join", "%s:%d" % node.address]).nodes[0]

@@ -5,7 +5,7 @@ import socket
 
 import pytest
 
-from harness import build, nodes
+from harness import build, isolation, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
@@ -120,7 +120,17 @@ def test_shards():
 
 @pytest.mark.no_sanitizers
 def test_restrictions_of_a_service(monkeypatch):
-    """No netlink, and no capabilities."""
+    """No netlink, and as with systemd's PrivateUsers, ProtectProc and ProcSubset."""
+    if obstacle := isolation.obstacle():
+        pytest.skip(obstacle)
     monkeypatch.setenv("HAMOK_CONFINED", build.SERVER)
-    with nodes.Cluster(str(build.TESTS / "harness/confined"), 2) as members:
-        expect(members[0].do("SET", "key", "value"), "+OK", "SET")
+    script = 'mount -t proc -o hidepid=invisible,subset=pid proc /proc && exec unshare --map-current-user "$@"'
+    cluster = nodes.Cluster(str(build.TESTS / "harness/confined"), 2)
+    for node in cluster.nodes:
+        node.command[:0] = ["unshare", "--mount", "sh", "-c", script, "sh"]
+    with cluster as (first, _):
+        expect(first.do("SET", "key", "value"), "+OK", "SET")
+        other = joining(first)
+        run_as(other, OTHER_USER)
+        other.start()
+        await_fact(lambda: REFUSAL in first.log(), "a user that the service cannot see is refused")

@@ -25,8 +25,8 @@ MISTAKES = [
 
 
 def run(*command, **options):
-    return subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          check=False, start_new_session=True, **options)
+    return subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True, check=False, start_new_session=True, **options)
 
 
 @pytest.fixture(scope="module")
@@ -105,7 +105,8 @@ def test_certificate_tools(folder):
             ([CERTIFICATES, setup, "new"], "ca.key", "server.crt", "swapped"),
             ([CERTIFICATES, setup, "new"], "ca.key", "locked.key", "encrypted"),
             ([*init, "--renew"], "ca.crt", "ca.key", "swapped"), ([*init, "--add", "b"], "ca.crt", "crt.der", "DER"),
-            ([*init, "--renew"], "ca.key", "empty", "is empty"), ([*init, "--renew"], "a/node.key", "empty", "is empty")):
+            ([*init, "--renew"], "ca.key", "empty", "is empty"),
+            ([*init, "--renew"], "a/node.key", "empty", "is empty")):
         os.rename(setup / target, setup / "kept")
         shutil.copy(folder / name, setup / target)
         done = run(*command)

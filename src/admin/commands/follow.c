@@ -145,8 +145,7 @@ static bool is_set(const struct move *move, const struct node *node, const char 
 
 /* tls-replication also turns on TLS between the nodes, which must stay as it is. */
 static bool encrypts_links(const struct move *move, const struct node *node) {
-    return is_set(move, node, "tls-cluster", "yes") || is_set(move, node, "tls-cluster", "auto") ||
-           is_set(move, node, "tls-replication", "yes");
+    return is_set(move, node, "tls-cluster", "yes") || is_set(move, node, "tls-replication", "yes");
 }
 
 static void check_settings(const struct move *move, const struct node *node, const char *password) {

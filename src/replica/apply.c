@@ -332,6 +332,9 @@ static void complete_call(struct apply *apply, const struct command_record *reco
     call->origin = apply->header.origin;
     call->is_of_gateway = apply->remote != NULL;
     call->restrictions = record->restrictions;
+    if (UNLIKELY(record->restrictions == RESTRICT_PROMOTED_IN_RECORD) &&
+        storages_level(apply->replica->storages) >= LEVEL_OF_FENCES)
+        call->restrictions = RESTRICT_PROMOTED | RESTRICT_FLUSHES;
     /* The exception: without a log, no other node and no later start applies the record. */
     if (UNLIKELY(apply->replica->restrictions != 0))
         call->restrictions |= replica_restrictions(apply->replica) & RESTRICT_UNSAVED;

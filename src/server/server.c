@@ -55,8 +55,8 @@
 #include "src/server/persistence/verifier.h"
 #include "src/server/psync/min_replicas.h"
 #include "src/server/psync/psync.h"
-#include "src/server/replication/flush_guard.h"
 #include "src/server/replication/promotion.h"
+#include "src/server/replication/promotion_guard.h"
 #include "src/server/replication/source.h"
 #include "src/server/search/graph_files.h"
 #include "src/server/search/search_log.h"
@@ -297,8 +297,10 @@ static void note_state(struct server *server) {
     if (runs) admission_tend(server);
     if (runs) note_transfers(server);
     if (runs) witness_log_update(&state->witness_log, server);
-    flush_guard_tend(server);
+    promotion_guard_tend(server);
     promotions_tend(server);
+    /* A new leader that still counted as the last choice would give way at once. */
+    if (UNLIKELY(promotion_is_active(server))) server_tell_unfit(server);
     auth_cache_tend(server);
 }
 

@@ -55,9 +55,9 @@
 #include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/verifier.h"
 #include "src/server/psync/psync.h"
-#include "src/server/replication/flush_guard.h"
 #include "src/server/replication/migration.h"
 #include "src/server/replication/promotion.h"
+#include "src/server/replication/promotion_guard.h"
 #include "src/server/replication/source.h"
 #include "src/server/search/graph_files.h"
 #include "src/server/search/search_setup.h"
@@ -300,7 +300,7 @@ static void create_parts_before_replica(struct server *server) {
     server->readiness = readiness_create();
     server->profiles = profiles_create();
     server->secret_reload = secret_reload_create(server);
-    server->flush_guard = flush_guard_create();
+    server->promotion_guard = promotion_guard_create();
     uint64_t wanted = (uint64_t)CONFIG_NUMBER(&server->config, MAXCLIENTS);
     server->maxclients = daemon_raise_files(&server->log, wanted,
                                             http_descriptors(&server->config) +
@@ -432,7 +432,7 @@ void server_close(struct server *server) {
     memory_control_clear(&server->memory_control);
     migrations_clear(server);
     promotions_clear(server);
-    flush_guard_destroy(server->flush_guard);
+    promotion_guard_destroy(server->promotion_guard);
     source_driver_destroy(server->source);
     verifier_destroy(server->verifier);
     graph_files_destroy(server->graph_files);

@@ -281,6 +281,10 @@ static void judge_resources(struct verdict *verdict, const struct node *node) {
         add(verdict, SEVERITY_NOTE,
             "%s keeps its data only in memory (raft-log no): a restart loses all unsaved data",
             node->name);
+    if (node->answer != NULL && answer_number(node->answer, "promotion_pending") == 1)
+        append(
+            add(verdict, SEVERITY_DEGRADED, "%s refuses writes after REPLICAOF NO ONE", node->name),
+            "send it REPLICAOF with its own address, or remove it with hamok remove");
     bool is_full = node->memory == MEMORY_FULL;
     if (node->memory != MEMORY_OK)
         append(add(verdict, is_full ? SEVERITY_NO_WRITES : SEVERITY_DEGRADED,

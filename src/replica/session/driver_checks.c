@@ -64,9 +64,14 @@ uint8_t replica_restrictions(const struct replica *replica) {
     return source_is_followed(storages_source(replica->storages)) ? 0 : replica->restrictions;
 }
 
-bool replica_follows_member(const struct replica *replica) {
-    return !replica->leading && replica->raft != NULL && raft_members(replica->raft)->count > 1 &&
-           !source_is_followed(storages_source(replica->storages));
+/* Older members do not report a failover, which ends the refusal of writes. */
+uint8_t replica_promotion_restrictions(const struct replica *replica) {
+    if (replica->leading || replica->raft == NULL || raft_members(replica->raft)->count == 1 ||
+        source_is_followed(storages_source(replica->storages)))
+        return 0;
+    return storages_level(replica->storages) < LEVEL_OF_FAILOVER_ENDS
+               ? RESTRICT_FLUSHES
+               : RESTRICT_FLUSHES | RESTRICT_PROMOTED;
 }
 
 uint8_t request_restrictions(const struct replica *replica, const struct request *request) {
@@ -75,7 +80,7 @@ uint8_t request_restrictions(const struct replica *replica, const struct request
     struct source_request parsed;
     bool promotes = source_parse_request(request->args + 1, request->count - 1, &parsed) == NULL &&
                     parsed.is_no_one;
-    return promotes && replica_follows_member(replica) ? RESTRICT_FLUSHES : 0;
+    return promotes ? replica_promotion_restrictions(replica) : 0;
 }
 
 /* Whether every log that the client's scripts may reach can hold restrictions. */
@@ -93,18 +98,19 @@ static uint8_t restrictions_of(const struct replica *replica, const struct sessi
 }
 
 uint8_t script_restrictions(const struct replica *replica, const struct session *session) {
-    uint8_t restrictions = restrictions_of(replica, session) & (uint8_t)~RESTRICT_UNSAVED;
+    uint8_t restrictions = restrictions_to_record(restrictions_of(replica, session));
     return restrictions != 0 && can_log_restrictions(replica, session) ? restrictions : 0;
 }
 
 /* Names this node's own address, because another member's could lift that member's refusal too. */
-static const char *flush_refusal(struct replica *replica, const char *general) {
+static const char *name_own_address(struct replica *replica, const char *general) {
+    const char *any = strstr(general, REPLY_ANY_MEMBER);
     const struct members *members = replica_members(replica);
     const struct member *self =
         members == NULL ? NULL : members_find(members, replica->config.raft.id);
-    if (self == NULL) return general;
-    (void)snprintf(replica->refusal_text, sizeof(replica->refusal_text),
-                   REPLY_NOT_DETACHED " %s %u", self->host, self->port);
+    if (any == NULL || self == NULL) return general;
+    (void)snprintf(replica->refusal_text, sizeof(replica->refusal_text), "%.*s %s %u",
+                   (int)(any - general), general, self->host, self->port);
     return replica->refusal_text;
 }
 
@@ -115,14 +121,14 @@ struct verdict check_restricted_command(struct replica *replica, const struct se
     uint8_t restrictions = restrictions_of(replica, session);
     const char *text = restriction_refusal(restrictions, command);
     const char *write_refusal = restriction_write_refusal(restrictions);
-    if (text != NULL && write_refusal == NULL) text = flush_refusal(replica, text);
     if (write_refusal != NULL && command->declares_writes != NULL) {
         bool writes = can_log_restrictions(replica, session)
                           ? command->declares_writes(replica->storages, first)
                           : !command->only_reads(replica->storages, first);
         if (writes) text = write_refusal;
     }
-    return text == NULL ? verdict_run() : verdict_refuse(REASON_NOT_ALLOWED, text);
+    return text == NULL ? verdict_run()
+                        : verdict_refuse(REASON_NOT_ALLOWED, name_own_address(replica, text));
 }
 
 /* --- a full member ---------------------------------------------------------------------------- */

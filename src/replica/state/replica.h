@@ -375,8 +375,8 @@ void replica_set_snapshot_limits(struct replica *replica, struct replica_snapsho
 void replica_restrict(struct replica *replica, uint8_t restriction, bool is_imposed);
 /* Those in force. A cluster that follows a Redis is read-only, and has none. */
 uint8_t replica_restrictions(const struct replica *replica);
-/* Whether it is a follower of other members, and the cluster follows no Redis. */
-bool replica_follows_member(const struct replica *replica);
+/* Those that REPLICAOF NO ONE imposes now: none unless this node is a follower of other members. */
+uint8_t replica_promotion_restrictions(const struct replica *replica);
 /* Why this node should not lead, as its driver sees it: bits of enum raft_unfit but FULL. */
 void replica_set_unfit(struct replica *replica, uint32_t unfit, struct replica_moment moment);
 /* False while the session should not be read from: back-pressure. */

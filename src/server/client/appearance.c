@@ -4,6 +4,7 @@
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/status.h"
 #include "src/server/persistence/bootstrap_file.h"
+#include "src/server/replication/promotion.h"
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/keyspace/compatibility.h"
 
@@ -30,7 +31,8 @@ static bool shows_followers_as_masters(const struct server *server, const struct
 }
 
 bool appearance_is_master(const struct server *server, const struct client *client) {
-    return status_is_leader(server) ||
+    bool is_promoted = status_is_promoted(server) || promotion_awaits_leadership(server);
+    return status_is_leader(server) || (is_promoted && !appearance_is_cluster(server, client)) ||
            (shows_followers_as_masters(server, client) && !replica_is_witness(server->replica));
 }
 

@@ -9,6 +9,7 @@
 #include "src/server/cluster/own_address.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers.h"
+#include "storages/core/command/restrictions.h"
 #include "storages/core/structures/settings.h"
 
 static const uint64_t repeat_us = 1000 * 1000, silence_us = 5000 * 1000;
@@ -166,7 +167,9 @@ static void describe_self(const struct server *server, const struct member *self
         .http_port = reachable_http_port(config, self),
         .applied_index = replica_applied_index(server->replica),
         .has_priority = true,
-        .priority = profiles_own_priority(config),
+        .priority = (replica_restrictions(server->replica) & RESTRICT_PROMOTED) != 0
+                        ? 0
+                        : profiles_own_priority(config),
         .failover = server->profiles->failover,
     };
     snprintf(profile->run_id, sizeof(profile->run_id), "%s", server->run_id);

@@ -8,6 +8,7 @@
 #include "src/replica/cluster/rejoin.h"
 #include "src/replica/search/search.h"
 #include "src/replica/state/availability.h"
+#include "src/server/cluster/status.h"
 
 enum { GRACE_ELECTIONS = 2 };
 
@@ -153,6 +154,7 @@ struct readiness_report readiness_evaluate(struct server *server) {
         report.awaited_load = "restore";
     else if (storages_incomplete_error(storages) != NULL)
         report.awaited_load = "full_sync";
+    if (status_is_promoted(server)) report.awaited_load = "promotion";
     report.is_ready = report.participates && !report.is_witness && report.awaited_load == NULL;
     return report;
 }

@@ -17,8 +17,9 @@ struct readiness_check {
 struct readiness_report {
     bool participates; /* every check has passed */
     bool is_witness;
-    /* "restore" or "full_sync" if that has deleted the data, or else NULL. The node still
-     * participates, because a restart would not help. */
+    /* "restore" or "full_sync" if that has deleted the data, "promotion" while writes are refused
+     * after REPLICAOF NO ONE, or else NULL. The node still participates, because a restart would
+     * not help. */
     const char *awaited_load;
     bool is_ready; /* for clients: it participates, and neither of these two is set */
     struct readiness_check checks[READINESS_CHECK_COUNT];

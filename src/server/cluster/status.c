@@ -4,6 +4,7 @@
 #include "src/server/cluster/cluster.h"
 #include "src/server/cluster/conflict.h"
 #include "src/server/peer/peers.h"
+#include "storages/core/command/restrictions.h"
 #include "storages/core/structures/settings.h"
 
 /* With priority 0, the core never campaigns, so it keeps the id of a leader that has gone. */
@@ -25,6 +26,10 @@ uint32_t status_interim_leader(const struct server *server) {
 bool status_is_leader(const struct server *server) {
     const struct raft *raft = replica_raft(server->replica);
     return raft != NULL && raft_role(raft) == RAFT_LEADER && !replica_is_witness(server->replica);
+}
+
+bool status_is_promoted(const struct server *server) {
+    return (replica_restrictions(server->replica) & RESTRICT_PROMOTED) != 0;
 }
 
 bool status_takes_writes(const struct server *server) {

@@ -10,6 +10,8 @@ uint32_t status_leader(const struct server *server);
 uint32_t status_interim_leader(const struct server *server);
 /* Whether this node considers itself the leader. Never true on a witness. */
 bool status_is_leader(const struct server *server);
+/* Whether it refuses writes after REPLICAOF NO ONE: replication/promotion_guard.h. */
+bool status_is_promoted(const struct server *server);
 /* Whether this node knows a leader and has no outage. A write may still have to wait for a link. */
 bool status_takes_writes(const struct server *server);
 /* For reports: the same, and its connections to the leader are up. */

@@ -2,10 +2,11 @@
  * storages/snapshot/source_commands.c. */
 #include "base/memory.h"
 #include "src/replica/state/task.h"
+#include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
-#include "src/server/replication/flush_guard.h"
 #include "src/server/replication/member_address.h"
 #include "src/server/replication/promotion.h"
+#include "src/server/replication/promotion_guard.h"
 #include "src/server/replication/source.h"
 #include "storages/core/cluster/slot_rules.h"
 #include "storages/core/command/restrictions.h"
@@ -42,7 +43,7 @@ struct follow_task {
 /* The client may flush through that member next. */
 static bool await_primary(const struct follow_task *task, struct command_call *call) {
     if (!call->in_group && clock_us() < task->until_us &&
-        flush_guard_awaits_primary(call_server(call)))
+        promotion_guard_awaits_primary(call_server(call)))
         return false;
     reply_ok(call->reply);
     return true;
@@ -61,7 +62,8 @@ static bool poll_follow(struct task *task, struct command_call *call) {
                        : member_address_check(server, request.address, &following->check);
     if (owner == ADDRESS_IN_DOUBT && !call->in_group) return false;
     if (owner == ADDRESS_OF_MEMBER && !call->is_alone) {
-        flush_guard_note_primary(call_server(call), member_address_nodes(server, request.address));
+        promotion_guard_note_primary(call_server(call),
+                                     member_address_nodes(server, request.address));
         following->until_us = clock_us() + primary_wait_us;
         return await_primary(following, call);
     }
@@ -95,8 +97,11 @@ static void promote(struct command_call *call) {
     if (call->is_alone) return; /* The caller refuses it, or asks again. */
     if (!source_is_followed(server_source(server)) && identity_known(&server->identity).count > 1)
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "REPLICAOF NO ONE does not detach this node, so its writes still change the data "
-                 "of the whole cluster: use RAFT LEAVE to remove it");
+                 "REPLICAOF NO ONE does not detach this node%s: use RAFT LEAVE to remove it",
+                 status_is_promoted(server)
+                     ? ", so it refuses writes until it or another member receives REPLICAOF with "
+                       "its address"
+                     : ", so its writes still change the data of the whole cluster");
     if (source_is_followed(server_source(server)) && config_is_memory_only(&server->config) &&
         server->config_path.size > 0)
         log_line(&server->log, LOG_LEVEL_WARNING,
@@ -110,17 +115,17 @@ static void promote(struct command_call *call) {
     promotion_begin(server, call, call->instead_args, call->instead_count);
 }
 
-/* In cluster mode NO ONE is refused, but a standalone client's flush may be on its way. */
+/* In cluster mode NO ONE is refused, but a standalone client's cleanup may be on its way. */
 static void run_replicaof(struct command_call *call) {
-    struct replica *replica = call_server(call)->replica;
+    struct server *server = call_server(call);
     struct source_request request;
     const char *problem = source_parse_request(call->args + 1, call->count - 1, &request);
     bool is_cluster_mode = storages_settings(call->storages)->cluster_enabled != 0;
     if (problem == NULL && request.is_no_one && !call->is_alone &&
         (!is_cluster_mode || call_session(call)->is_standalone))
-        flush_guard_note_no_one(call_server(call));
+        promotion_guard_note_no_one(server);
     bool may_lift = problem == NULL && !request.is_no_one &&
-                    (replica_restrictions(replica) & RESTRICT_FLUSHES) != 0;
+                    promotion_guard_may_lift(server, member_address_nodes(server, request.address));
     if (is_cluster_mode && !may_lift) problem = REPLY_REPLICAOF_IN_CLUSTER;
     if (problem != NULL)
         reply_error(call->reply, problem);

@@ -11,6 +11,7 @@
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/shard_port.h"
+#include "src/server/cluster/status.h"
 #include "src/server/config/daemon.h"
 #include "src/server/control/startup_driver.h"
 #include "src/server/http/http.h"
@@ -35,9 +36,9 @@ uint32_t server_unfit(const struct server *server) {
 /* Without a preferred node to wait for, replica-priority 0 would only delay elections. An older
  * member, which reports no priority, would never transfer leadership to a node with this flag. */
 static bool is_last_choice(const struct server *server) {
-    if (CONFIG_NUMBER(&server->config, REPLICA_PRIORITY) != 0 ||
-        config_is_witness(&server->config) || promotion_is_active(server))
-        return false;
+    bool has_priority = CONFIG_NUMBER(&server->config, REPLICA_PRIORITY) != 0 ||
+                        config_is_witness(&server->config) || promotion_is_active(server);
+    if (has_priority && !status_is_promoted(server)) return false;
     struct node_figures nodes[RAFT_NODES_MAX];
     bool has_preferred = false;
     for (uint32_t i = node_figures_list(server, nodes); i-- > 0;) {

@@ -517,6 +517,11 @@ static struct health assess_resources(const struct health_facts *facts) {
     if (facts->is_witness && (facts->save_error != ERROR_NONE || facts->lacks_snapshot_source))
         return describe_failed_fetch(facts);
     if (facts->save_error != ERROR_NONE) return describe_failed_save(facts);
+    if (facts->is_promoted)
+        return (struct health){
+            "warning", "This node refuses writes after REPLICAOF NO ONE.",
+            "Send any data node REPLICAOF with this node's address, or remove this node.",
+            "reference/by-hand.md#replicaof-no-one-does-not-remove-a-node"};
     if (facts->is_fenced)
         return (struct health){
             "warning", "This node refuses writes, because min-replicas-to-write cannot be met.",

@@ -63,6 +63,7 @@ struct health_facts {
     bool has_disabled_index, has_oversized_index;
     bool awaits_edits, awaits_removal, has_skipped_edit; /* struct startup_status */
     const char *edit_error, *differing_directive;        /* or NULL */
+    bool is_promoted;                                    /* status_is_promoted() */
     bool lacks_replicas;                                 /* for min-replicas-to-write */
     bool is_fenced;                                      /* it refuses writes for that reason */
     bool has_crashed_graphs; /* vector graphs are disabled, and not by the configuration */

@@ -1017,6 +1017,7 @@ static void print_failover_state(const struct info_facts *facts, struct buffer *
 }
 
 DEFINE_NUMBER(flush_refused, (replica_restrictions(facts->server->replica) & RESTRICT_FLUSHES) != 0)
+DEFINE_NUMBER(promotion_pending, status_is_promoted(facts->server))
 
 static const struct info_field replication_fields[] = {
     CHOICE(role_fields),
@@ -1025,6 +1026,7 @@ static const struct info_field replication_fields[] = {
     TEXT("source_lag_bytes", print_source_lag),
     TEXT("last_source", print_last_source),
     NUMBER("flush_refused", flush_refused),
+    NUMBER("promotion_pending", promotion_pending),
     TEXT("master_failover_state", print_failover_state),
     TEXT("master_replid", print_replication_id),
     TEXT("master_replid2", print_previous_id),

@@ -33,7 +33,8 @@ struct profile_announcement {
     char host[PROFILE_HOST_SIZE], hostname[PROFILE_HOST_SIZE];
 };
 
-/* The effect of the REPLICAOF commands that the node has received: replication/flush_guard.h. */
+/* The effect of the REPLICAOF commands that the node has received: replication/promotion_guard.h.
+ */
 struct profile_failover {
     bool refuses_flushes;
     bool has_cut_over; /* it has received NO ONE for the cluster's recent cut-over from a Redis */
@@ -55,7 +56,7 @@ struct profile {
     uint16_t standalone_port, standalone_tls_port; /* 0: standalone clients use the first two */
     uint64_t applied_index;
     bool has_priority; /* an older version reports none */
-    uint32_t priority; /* replica-priority, or 0 with raft-priority 0 */
+    uint32_t priority; /* replica-priority, or 0 with raft-priority 0 or RESTRICT_PROMOTED */
     char run_id[PROFILE_RUN_ID_SIZE];
     char version[PROFILE_VERSION_SIZE];
     char host[PROFILE_HOST_SIZE]; /* for clients; a name is not resolved */

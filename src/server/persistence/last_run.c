@@ -1,5 +1,5 @@
 /* last_run.c: see last_run.h. The file has a line for each field and one for `replicaof`. Then come
- * the two lines of struct instance, `imported_aof` and `refuses_flushes`, which releases before
+ * the two lines of struct instance, `imported_aof` and `restrictions`, which releases before
  * 0.23 ignore and drop, and the instance's AOF, which 0.23 ignores and drops. */
 #include "src/server/persistence/last_run.h"
 
@@ -45,7 +45,7 @@ struct last_run {
     struct buffer source;           /* with a final zero byte */
     struct instance instance;       /* of the last run */
     uint64_t imported_aof;          /* its contents at the import; 0: none, or not known */
-    bool refuses_flushes;           /* RESTRICT_FLUSHES */
+    uint8_t restrictions;           /* of REPLICAOF NO ONE; stored as their number */
     struct buffer stored;           /* the file's contents */
 };
 
@@ -229,7 +229,9 @@ static bool load(struct last_run *run) {
         snprintf(last->address, sizeof(last->address), "%.*s", (int)line.size, line.data);
     if (!config_next_line(&rest, &line) || !number_parse_u64(line, &run->imported_aof))
         run->imported_aof = 0;
-    run->refuses_flushes = config_next_line(&rest, &line) && bytes_equal(line, BYTES("1"));
+    if (config_next_line(&rest, &line) && !bytes_equal(line, BYTES("0")))
+        run->restrictions =
+            RESTRICT_FLUSHES | (bytes_equal(line, BYTES("2")) ? RESTRICT_PROMOTED : 0);
     if (config_next_line(&rest, &line))
         snprintf(last->aof, sizeof(last->aof), "%.*s", (int)line.size, line.data);
     return true;
@@ -243,7 +245,7 @@ static void store(struct server *server) {
     for (enum field field = 0; field < FIELD_COUNT; field++)
         buffer_append_format(&text, "%" PRIu64 "\n", run->fields[field]);
     buffer_append_format(&text, "%s\n%s\n%s\n%" PRIu64 "\n%d\n", run->source.data, own.dump,
-                         own.address, run->imported_aof, run->refuses_flushes);
+                         own.address, run->imported_aof, __builtin_popcount(run->restrictions));
     buffer_append_format(&text, "%s\n", own.aof);
     bool is_stored =
         bytes_equal(buffer_bytes(&text), buffer_bytes(&run->stored)) ||
@@ -283,8 +285,8 @@ void last_run_begin(struct server *server) {
     run->has_begun = true;
     if (server->redis_log == NULL) last_run_retire_aof(server); /* An import has tried already. */
     /* A restore or a recovery has really detached the node. */
-    run->refuses_flushes &= !server->founded_now && identity_known(&server->identity).count > 1;
-    replica_restrict(server->replica, RESTRICT_FLUSHES, run->refuses_flushes);
+    if (server->founded_now || identity_known(&server->identity).count <= 1) run->restrictions = 0;
+    replica_restrict(server->replica, run->restrictions, true);
     bool had_dump = run->fields[FIELD_DUMP] != 0;
     find_files(server);
     store(server);
@@ -329,10 +331,11 @@ void last_run_note_source(struct server *server, struct bytes source) {
     store(server);
 }
 
-void last_run_restrict_flushes(struct server *server, bool is_imposed) {
-    if (server->last_run->refuses_flushes == is_imposed) return;
-    server->last_run->refuses_flushes = is_imposed;
-    replica_restrict(server->replica, RESTRICT_FLUSHES, is_imposed);
+void last_run_restrict(struct server *server, uint8_t restrictions) {
+    if (server->last_run->restrictions == restrictions) return;
+    replica_restrict(server->replica, server->last_run->restrictions, false);
+    replica_restrict(server->replica, restrictions, true);
+    server->last_run->restrictions = restrictions;
     store(server);
 }
 

@@ -34,9 +34,9 @@ void last_run_warn_of_aof(const struct server *server);
 const char *last_run_source(const struct server *server);
 void last_run_note_source(struct server *server, struct bytes source);
 
-/* Imposes or lifts RESTRICT_FLUSHES. It outlasts a restart, because an operator who takes the node
- * for detached may restart it before the flush. */
-void last_run_restrict_flushes(struct server *server, bool is_imposed);
+/* Sets the restrictions of REPLICAOF NO ONE. They outlast a restart, because an operator who takes
+ * the node for detached may restart it before the cleanup. */
+void last_run_restrict(struct server *server, uint8_t restrictions);
 
 /* The node is importing the files of a Redis. */
 void last_run_note_import(struct server *server);

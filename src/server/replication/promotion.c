@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "src/replica/state/task.h"
 #include "src/server/cluster/status.h"
-#include "src/server/replication/flush_guard.h"
+#include "src/server/replication/promotion_guard.h"
 #include "src/server/replication/source.h"
 #include "src/server/state/submission.h"
 
@@ -18,6 +18,7 @@ struct promotion {
     bool is_awaited; /* a session holds the task */
     enum promotion_step step;
     bool is_applied; /* the command is; unknown for one in a transaction */
+    bool is_delayed; /* it takes over for a command that has ended without leadership */
     uint64_t deadline_us, retry_us, operation;
     struct buffer error; /* with a terminating zero; empty: none */
 };
@@ -85,13 +86,17 @@ void promotion_expect(struct server *server) {
     (void)create(server, STEP_END);
 }
 
+static void begin_transfer(struct server *server, struct promotion *promotion) {
+    promotion->step = STEP_TRANSFER;
+    promotion->deadline_us =
+        clock_us() + TRANSFER_ELECTIONS * replica_timing(server->replica).election_us;
+}
+
 static void await_end(struct server *server, struct promotion *promotion) {
     const struct source_state *source = server_source(server);
     if (!source_is_followed(source)) {
-        flush_guard_note_promoted(server);
-        promotion->step = STEP_TRANSFER;
-        promotion->deadline_us =
-            clock_us() + TRANSFER_ELECTIONS * replica_timing(server->replica).election_us;
+        promotion_guard_note_promoted(server);
+        begin_transfer(server, promotion);
     } else if (promotion->is_applied && source->phase != SOURCE_ENDING) {
         fail(promotion, "ERR the cluster is still read-only: ",
              source->error[0] == '\0' ? BYTES("another REPLICAOF was sent")
@@ -106,22 +111,32 @@ bool promotion_is_active(const struct server *server) {
     return server->promotions != NULL;
 }
 
+bool promotion_awaits_leadership(const struct server *server) {
+    for (const struct promotion *each = server->promotions; each != NULL; each = each->next)
+        if (each->is_delayed && each->step != STEP_DONE) return true;
+    return false;
+}
+
 static bool overrides_priority(const struct server *server) {
     return CONFIG_NUMBER(&server->config, REPLICA_PRIORITY) == 0 &&
            CONFIG_NUMBER(&server->config, RAFT_PRIORITY) != 0;
 }
 
-/* Every node accepts writes by now, so the command succeeds even if another node keeps leading. */
+/* The command succeeds even if another node keeps leading. */
 static void await_leadership(struct server *server, struct promotion *promotion) {
     struct replica_answer answer;
     bool is_refused = replica_operation_answered(server->replica, promotion->operation, &answer) &&
                       answer.refusal != RAFT_REFUSED_NONE;
-    if (is_refused && answer.refusal == RAFT_REFUSED_UNFIT && overrides_priority(server)) {
-        /* The leader learns of the override from a later heartbeat response. */
+    bool was_last_choice =
+        CONFIG_NUMBER(&server->config, REPLICA_PRIORITY) == 0 || promotion->is_delayed;
+    if (is_refused && answer.refusal == RAFT_REFUSED_UNFIT && was_last_choice &&
+        CONFIG_NUMBER(&server->config, RAFT_PRIORITY) != 0) {
+        /* The leader learns of the change from a later heartbeat response. */
         replica_operation_forget(server->replica, promotion->operation);
         promotion->operation = 0;
         promotion->retry_us = clock_us() + replica_timing(server->replica).heartbeat_us;
-    } else if (status_is_leader(server) || is_refused || clock_us() >= promotion->deadline_us) {
+    } else if (status_is_leader(server) || status_is_promoted(server) || is_refused ||
+               clock_us() >= promotion->deadline_us) {
         replica_operation_forget(server->replica, promotion->operation);
         promotion->step = STEP_DONE;
     } else if (promotion->operation == 0 && clock_us() >= promotion->retry_us) {
@@ -132,6 +147,10 @@ static void await_leadership(struct server *server, struct promotion *promotion)
 }
 
 void promotions_tend(struct server *server) {
+    if (UNLIKELY(promotion_guard_take_failover(server))) {
+        begin_transfer(server, create(server, STEP_TRANSFER));
+        server->promotions->is_delayed = true;
+    }
     struct promotion *next;
     for (struct promotion *promotion = server->promotions; promotion != NULL; promotion = next) {
         next = promotion->next;

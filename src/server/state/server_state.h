@@ -47,7 +47,7 @@ struct peers;
 struct bind_names;
 struct readiness;
 struct profiles;
-struct flush_guard;
+struct promotion_guard;
 struct psync;
 struct psync_links;
 struct saver;
@@ -224,7 +224,7 @@ struct server {
     void *script_region; /* script_memory.h */
     uint32_t script_probes[HANDSHAKE_PROBES];
     struct source_driver *source;
-    struct flush_guard *flush_guard;
+    struct promotion_guard *promotion_guard;
     struct promotion *promotions;      /* in progress: promotion.h */
     struct bytes replicaof_args[6];    /* scratch of replicaof_commands.c */
     struct migration *migrations;      /* under way: migration.h */

@@ -125,5 +125,6 @@ enum storages_level {
     LEVEL_OF_TRUE_FIGURES = 25,    /* INFO and OBJECT IDLETIME return no constants in scripts */
     LEVEL_OF_TABLE_STAMPS = 25,    /* a scan notices that its table was replaced */
     LEVEL_OF_FIXED_NUMBERS = 25,   /* a function cannot assign to a number of its library */
+    LEVEL_OF_FENCES = 25,          /* min-replicas-to-write; scripts tell RESTRICT_PROMOTED apart */
     LEVEL_NEWEST = LEVEL_OF_LOANS,
 };

@@ -1,5 +1,5 @@
-"""Commands that one node refuses for its own clients: flushes after REPLICAOF NO ONE on a follower, and writes after a
-CONFIG SET min-replicas-to-write that cannot be met."""
+"""Commands that one node refuses for its own clients: writes after REPLICAOF NO ONE on a follower, and while
+min-replicas-to-write cannot be met."""
 import contextlib
 import hashlib
 
@@ -11,8 +11,10 @@ from harness.connection import Connection, request
 from harness.nodes import RedisServer
 from harness.replicas import Replica
 from harness.waits import await_fact
+from versions import old_releases
 
 NOT_DETACHED = "REPLICAOF NO ONE does not detach this node, so the flush would empty the whole cluster"
+PROMOTED = "READONLY REPLICAOF NO ONE does not detach this node, so the write would change the whole cluster"
 NO_REPLICAS = "-NOREPLICAS Not enough good replicas to write."
 LIBRARY = """#!lua name=library
 redis.register_function('flush', function() return redis.call('FLUSHALL') end)
@@ -21,6 +23,8 @@ redis.register_function{function_name='reads', callback=function() return 1 end,
 SET_SCRIPT = "return redis.call('SET', KEYS[1], 'script')"
 FLUSHES = (["FLUSHALL"], ["FLUSHDB", "ASYNC"], ["EVAL", "return redis.call('FLUSHALL')", 0],
            ["EVAL", "return redis.pcall('FLUSHDB')", 1, "key"], ["FCALL", "flush", 1, "key"])
+WRITES = ("DEL key", "UNLINK key", "EXPIRE key 0", "GETDEL key", "BLPOP list 0", "FUNCTION FLUSH",
+          ["EVAL", SET_SCRIPT, 1, "key"], ["EVAL", "#!lua\nreturn redis.call('DEL', KEYS[1])", 1, "key"])
 
 
 def ask(server, line):
@@ -36,9 +40,26 @@ def pipeline(server, *commands):
 
 def expect_no_flush(server):
     for flush in FLUSHES:
-        check(NOT_DETACHED in pipeline(server, flush)[0], f"{flush}")
-        check(NOT_DETACHED in str(pipeline(server, "MULTI", flush, "EXEC")), f"{flush} in a transaction")
-    expect(pipeline(server, "GET key", ["EVAL", SET_SCRIPT, 1, "other"]), ["value", "+OK"], "other commands")
+        check("does not detach" in pipeline(server, flush)[0], f"{flush}")
+        check("does not detach" in str(pipeline(server, "MULTI", flush, "EXEC")), f"{flush} in a transaction")
+
+
+def expect_no_write(server):
+    expect_no_flush(server)
+    for write in WRITES:
+        check(pipeline(server, write)[0].startswith("-" + PROMOTED), f"{write}")
+        check(PROMOTED in str(pipeline(server, "MULTI", write, "EXEC")), f"{write} in a transaction")
+    expect(pipeline(server, "GET key", ["EVAL", "return redis.call('GET', KEYS[1])", 1, "key"], "PUBLISH channel 1"),
+           ["value", "value", 0], "other commands")
+
+
+def leads(node):
+    return Connection(node).info("raft_role") == "leader"
+
+
+def await_failover(node):
+    nodes.await_ok(node, "SET other 1")
+    await_fact(lambda: leads(node), "the promoted node leads")
 
 
 @contextlib.contextmanager
@@ -49,17 +70,17 @@ def three_nodes(*arguments):
         yield members
 
 
-def restart(node, members):
+def restart(node):
     node.kill()
     node.start()
-    nodes.wait_until_served(members)
+    await_fact(lambda: node.ask("RAFT BARRIER").startswith((b"+", b":")), "it has caught up")
 
 
 # --- REPLICAOF NO ONE ---------------------------------------------------------------------------------------------
 
 
 @pytest.mark.smoke
-def test_flush_after_promotion():
+def test_writes_after_promotion():
     with three_nodes() as members:
         node, former = members.follower(), members.leader()
         with Connection(node) as earlier:
@@ -70,31 +91,133 @@ def test_flush_after_promotion():
         expect(ask(node, "ROLE")[0], "master", "the manual failover")
         expect(ask(node, "REPLICAOF NO ONE"), "+OK", "a second attempt")
         check(ask(node, "REPLICAOF 127.0.0.1 x").startswith("-ERR"), "a REPLICAOF that fails")
-        expect_no_flush(node)
+        expect_no_write(node)
         check(nodes.equal_states(members), "every node has refused the scripts' calls")
+        expect([Connection(node).info("role"), leads(former)], ["master", True], "it does not take the leadership")
 
         expect(ask(former, "FLUSHDB"), "+OK", "another node")
-        expect(pipeline(node, ["REPLICAOF", *node.address], "FLUSHALL"), ["+OK"] * 2, "after the next REPLICAOF")
-        expect(pipeline(node, "REPLICAOF NO ONE", "FLUSHALL"), ["+OK"] * 2, "on the leader, as on a Redis master")
+        remedy = ask(node, "SET key 1").split()[-3:]
+        expect(pipeline(node, remedy, "SET key 1", "FLUSHALL"), ["+OK"] * 3, "after the error's remedy")
+        expect(ask(node, "ROLE")[0], "slave", "it is a follower again")
+        expect(pipeline(former, "REPLICAOF NO ONE", "FLUSHALL"), ["+OK"] * 2, "on the leader, as on a Redis master")
+
+
+@pytest.mark.http
+def test_promotion_and_probes():
+    with web.cluster(build.SERVER, 3, nodes.CALM) as members:
+        node = nodes.follower(members)
+        await_fact(lambda: web.get(node, "/readyz").status == 200, "it is ready")
+        expect(ask(node, "REPLICAOF NO ONE"), "+OK", "REPLICAOF NO ONE")
+        await_fact(lambda: web.get(node, "/readyz").status == 503, "it is not ready")
+        expect(web.get(node, "/member").status, 200, "it is still a working member")
+        check("REPLICAOF NO ONE" in web.summary(node), "the status page")
+        expect(nodes.leader(members).do("REPLICAOF", *node.address), "+OK", "the former master names it")
+        expect(pipeline(node, "SET key 1", "ROLE")[1][0], "master", "its role does not change")
+        await_failover(node)
+        await_fact(lambda: web.get(node, "/readyz").status == 200, "it is ready again")
+
+
+@pytest.mark.parametrize("witnesses", [0, 1])
+@pytest.mark.parametrize("fails_first", [True, False])
+def test_promotion_with_a_failed_leader(witnesses, fails_first):
+    with nodes.Cluster(build.SERVER, 3, nodes.CALM, witnesses=witnesses) as members:
+        data = nodes.Members(members[:3 - witnesses])
+        leader = data.leader()
+        node = others(data, leader)[0]
+        expect(ask(leader, "SET key value"), "+OK", "the data")
+        if fails_first:
+            leader.kill()
+            expect(pipeline(node, "REPLICAOF NO ONE", "SET other 1"), ["+OK"] * 2, "a real failover")
+        else:
+            promote(data, node)
+            leader.kill()
+        await_failover(node)
+        leader.start()
+        nodes.await_ok(leader, "SET other 2")
+        expect(ask(node, "SET other 3"), "+OK", "the refusal does not return")
+        check(fails_first or NOT_DETACHED in ask(node, "FLUSHALL"), "the failure may have been a coincidence")
+
+
+def test_failed_witness_is_no_failover():
+    with nodes.Cluster(build.SERVER, 3, nodes.CALM, witnesses=1) as members:
+        data = nodes.Members(members[:2])
+        members[2].kill()
+        await_fact(lambda: "'down'" in str(ask(data.follower(), "RAFT NODES")), "the follower has noticed it")
+        node = promote(data)
+        expect(ask(others(data, node)[0], "SET key 1"), "+OK", "the leader")
+
+
+@pytest.mark.parametrize("witnesses", [0, 1])
+def test_promotion_of_every_node(witnesses):
+    with nodes.Cluster(build.SERVER, 3, nodes.CALM, witnesses=witnesses) as members:
+        data = nodes.Members(members[:3 - witnesses])
+        leader = data.leader()
+        expect([ask(node, "REPLICAOF NO ONE") for node in [*data, *data]], ["+OK"] * 2 * len(data), "the commands")
+        expect([node for node in data if ask(node, "SET key 1") == "+OK"], [leader], "the leader accepts writes")
+        for node in data:
+            node.kill()
+        for node in data:
+            node.start()
+        await_fact(lambda: any(node.ask("SET key 2") == b"+OK\r\n" and leads(node) for node in data), "after restarts")
+
+
+@pytest.mark.long
+@pytest.mark.no_sanitizers
+@pytest.mark.parametrize("witnesses", [0, 1])
+@pytest.mark.parametrize("is_forced", [True, False])
+def test_promotion_by_a_real_sentinel(directory, witnesses, is_forced):
+    with nodes.Cluster(build.SERVER, 3, nodes.CALM, witnesses=witnesses) as members:
+        data = nodes.Members(members[:3 - witnesses])
+        leader, address = data.leader(), ("127.0.0.1", nodes.free_port([]))
+        path = directory / "sentinel.conf"
+        path.write_text(f"bind 127.0.0.1\nport {address[1]}\ndir {directory}\n"
+                        f"sentinel monitor main 127.0.0.1 {leader.address[1]} 1\n"
+                        "sentinel down-after-milliseconds main 3000\n")
+        sentinel = nodes.Node("redis-server", address[1], f"{directory}/sentinel", [])
+        sentinel.command = ["redis-server", str(path), "--sentinel"]
+        sentinel.start()
+        await_fact(lambda: sentinel.ask("SENTINEL REPLICAS main").count(b"\nok\r") == len(data) - 1, "its replicas")
+        if is_forced:
+            await_fact(lambda: ask(address, "SENTINEL FAILOVER main") == "+OK", "SENTINEL FAILOVER")
+        else:
+            leader.kill()
+
+        def master():
+            port = int(ask(address, "SENTINEL GET-MASTER-ADDR-BY-NAME main")[1])
+            return next(node for node in data if node.address[1] == port)
+        await_fact(lambda: master() is not leader, "the Sentinel has promoted a node")
+        await_failover(master())
+
+
+@old_releases.MAY_COMPILE
+def test_refusal_stored_by_0_24():
+    with nodes.Cluster(old_releases.server("7965ca1"), 3, nodes.CALM) as members:
+        node = members.follower()
+        expect(ask(node, "REPLICAOF NO ONE"), "+OK", "REPLICAOF NO ONE")
+        node.command[0] = build.SERVER
+        restart(node)
+        nodes.await_ok(node, "SET key value")
+        check(NOT_DETACHED in ask(node, "FLUSHALL"), "it covers only flushes")
 
 
 def test_flush_in_the_same_transaction():
     with three_nodes() as members:
         node = members.follower()
         for watch in ("PING", "WATCH key"):
-            for commands in (["REPLICAOF NO ONE", "FLUSHALL"], ["FLUSHDB", "SLAVEOF no one"]):
+            for commands in (["REPLICAOF NO ONE", "FLUSHALL"], ["FLUSHDB", "SLAVEOF no one"],
+                             ["REPLICAOF NO ONE", "DEL key"]):
                 replies = pipeline(node, watch, "MULTI", *commands, "EXEC")
-                check(NOT_DETACHED in str(replies) and replies[-1].startswith("-EXECABORT"), f"{replies}")
+                check("does not detach" in str(replies) and replies[-1].startswith("-EXECABORT"), f"{replies}")
         replies = pipeline(node, "MULTI", "REPLICAOF NO ONE", "DISCARD", "SELECT 1", "FLUSHDB")
         expect(replies[-1], "+OK", "the command has not run")
         promoted, flushed = pipeline(node, "MULTI", "REPLICAOF NO ONE", FLUSHES[2], "EXEC")[-1]
         check(promoted == "+OK" and NOT_DETACHED in flushed, f"a script: {promoted}, {flushed}")
-        expect_no_flush(node)
+        expect_no_write(node)
 
-        restart(node, members)
-        expect_no_flush(node)
+        restart(node)
+        expect_no_write(node)
         expect(pipeline(node, ["REPLICAOF", *node.address]), ["+OK"], "REPLICAOF")
-        restart(node, members)
+        restart(node)
         expect(pipeline(node, "GET key", "FLUSHALL"), ["value", "+OK"], "a restart replays the refusals")
 
 
@@ -111,7 +234,7 @@ def test_flush_after_cut_over():
 
         node = members.follower()
         expect(pipeline(node, "SET key value", "REPLICAOF NO ONE"), ["+OK"] * 2, "a later failover")
-        restart(node, members)
+        restart(node)
         check(NOT_DETACHED in ask(node, "FLUSHALL"), "the replay of the migration lifts nothing")
 
 
@@ -126,11 +249,15 @@ def others(members, node):
     return [other for other in members if other is not node]
 
 
-def promote(members):
-    node = members.follower()
+def promote(members, node=None):
+    node = node or members.follower()
     expect(ask(node, "REPLICAOF NO ONE"), "+OK", "REPLICAOF NO ONE")
-    await_fact(lambda: all(ask(other, "ROLE")[2] == node.address[1] for other in others(members, node)), "it leads")
+    check(PROMOTED in ask(node, "SET other 1"), "it refuses writes")
     return node
+
+
+def await_followers(members, node):
+    await_fact(lambda: all(ask(other, "ROLE")[2] == node.address[1] for other in others(members, node)), "it leads")
 
 
 def test_failover_is_completed():
@@ -141,13 +268,15 @@ def test_failover_is_completed():
         expect(refusing(members), [node], "the failover is not complete")
         expect([first.do("REPLICAOF", *node.address), ask(node, "FLUSHDB")], ["+OK"] * 2, "NO ONE came first")
         expect(second.do("REPLICAOF", *node.address), "+OK", "the remaining member")
+        await_followers(members, node)
 
         expect(second.do("REPLICAOF", *first.address), "+OK", "REPLICAOF before NO ONE")
         expect(pipeline(first, "REPLICAOF NO ONE", "FLUSHDB"), ["+OK"] * 2, "NO ONE came last")
 
-        await_fact(lambda: ask(node, "ROLE")[2] == first.address[1], "the leader has changed")
+        await_followers(members, first)
+        expect(first.do("RAFT", "TRANSFER", Connection(second).info("raft_node_id")), "+OK", "the leader changes")
+        await_followers(members, second)
         expect(ask(node, "REPLICAOF NO ONE"), "+OK", "a later NO ONE")
-        await_fact(lambda: ask(first, "ROLE")[0] == "slave", "the leader has changed again")
         expect(ask(first, "REPLICAOF NO ONE"), "+OK", "a node that another member has named in an earlier term")
         expect(set(refusing(members)), {node, first}, "earlier failovers excuse nothing")
 
@@ -171,6 +300,7 @@ def test_failover_by_any_address():
             other = others(members, node)[0]
             expect([other.do("REPLICAOF", "shared.invalid", 7000), refusing(members)], ["+OK", [node]], "no one's own")
             expect([other.do("REPLICAOF", *address(node)), refusing(members)], ["+OK", []], f"{address(node)}")
+            await_followers(members, node)
 
 
 def test_failover_by_resolved_address():
@@ -189,17 +319,19 @@ def test_failover_and_restarts():
     with three_nodes() as members:
         node = promote(members)
         nodes.set_election_timeout(members, 500)
-        restart(node, members)
+        restart(node)
         expect(refusing(members), [node], "after a restart")
         expect(others(members, node)[0].do("REPLICAOF", *node.address), "+OK", "REPLICAOF")
         await_fact(lambda: not refusing(members), "the failover is complete")
-        restart(node, members)
+        restart(node)
         expect(refusing(members), [], "after another restart")
 
 
 def test_failover_during_an_upgrade():
     with three_nodes("--raft-peer-protocol", "23") as members:
-        node = promote(members)
+        node = members.follower()
+        expect(pipeline(node, "REPLICAOF NO ONE", "SET key 1"), ["+OK"] * 2, "no member could report a failover")
+        await_followers(members, node)
         for other in others(members, node):
             expect(pipeline(other, ["REPLICAOF", *node.address], "SET key 1"), ["+OK"] * 2, "REPLICAOF")
         expect(refusing(members), [node], "as in 0.23")
@@ -304,11 +436,13 @@ def test_several_shards():
 
         refused, flushed = pipeline(port, "REPLICAOF NO ONE", "FLUSHALL")
         check("cluster mode" in refused and NOT_DETACHED in flushed, f"a pipeline: {refused}, {flushed}")
-        expect_no_flush(port)
+        expect_no_write(port)
+        other = others(group, node)[0].standalone
+        expect([*pipeline(other, ["REPLICAOF", *node.address]), ask(port, "SET b 1")], ["+OK"] * 2, "a failover")
 
         script = ["EVAL", SET_SCRIPT, 1, "key"]
         replies = pipeline(port, "CONFIG SET min-replicas-to-write 99", "MSET key 1 b 2", script, "MULTI", script,
                            "EXEC", "GET key", "CONFIG SET min-replicas-to-write 0")
         check(all(reply.startswith(NO_REPLICAS) for reply in (replies[1], replies[2], replies[5][0])), f"{replies}")
         expect(replies[6], "value", "the key")
-        expect(pipeline(port, ["REPLICAOF", *node.address], "FLUSHALL", "DBSIZE"), ["+OK", "+OK", 0], "both are lifted")
+        expect(pipeline(port, "FLUSHALL", "DBSIZE"), ["+OK", 0], "both are lifted")

@@ -32,6 +32,7 @@ def test_preferred_node_leads():
     with create([100, 0, 7], nodes.CALM) as cluster:
         first, second, third = cluster.nodes
         nodes.await_ok(first, "REPLICAOF NO ONE")
+        expect(third.do("REPLICAOF", *first.address), "+OK", "REPLICAOF")
         await_leadership(first)
         await_fact(lambda: priorities(first) == ["0", "7"], "the Sentinel port shows the values")
         expect([Connection(node).info("slave_priority") for node in (second, third)], ["0", "7"], "INFO")
@@ -42,7 +43,8 @@ def test_preferred_node_leads():
         await_fact(lambda: "its replica-priority is 0" in third.log(), "the server log has the reason")
         await_fact(lambda: ask(first.sentinel, FAILOVER).startswith("-NOGOODSLAVE"), "as in Redis")
 
-        expect(ask(second, "REPLICAOF NO ONE"), "+OK", "a manual failover")
+        expect([ask(second, "REPLICAOF NO ONE"), third.do("REPLICAOF", *second.address)], ["+OK"] * 2, "a failover")
+        await_leadership(second)
         for number in range(1, 50):
             expect([ask(second, "INCR n"), ask(second, "ROLE")[0]], [number, "master"], "it overrides the priority")
         expect(ask(second.sentinel, FAILOVER), "+OK", "the way back")

@@ -76,6 +76,7 @@ static const struct {
     {{THREE_UP, .awaits_edits = true}, "starting", "edited configuration"},
     {{THREE_UP, .awaits_edits = true, .edit_error = "MISCONF"}, "starting", "the error MISCONF"},
     {{THREE_UP, .lacks_replicas = true}, "warning", "fewer replicas"},
+    {{THREE_UP, .is_promoted = true}, "warning", "REPLICAOF NO ONE"},
     {{THREE_UP, .is_fenced = true}, "warning", "refuses writes"},
     {{THREE_UP, .has_crashed_graphs = true}, "warning", "Vector graphs are disabled"},
     {{THREE_UP, .save_error = ERROR_DISK_FULL}, "warning", "backup on this node failed: no space"},

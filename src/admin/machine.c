@@ -58,7 +58,6 @@ static const struct {
     {"standalone-port", OWN_MACHINE | DATA_NODE},
     {"standalone-tls-port", OWN_MACHINE | DATA_NODE},
     {"maxmemory", DATA_NODE},
-    {"min-replicas-to-write", DATA_NODE},
     {"tls-replication", WITH_TLS},
     {"tls-auth-clients", WITH_TLS},
     {"tls-ca-cert-file", WITH_TLS},

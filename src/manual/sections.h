@@ -508,12 +508,11 @@
     DIRECTIVE(REPL_TIMEOUT,                                                                        \
         "A replication connection is closed after this many seconds without progress.")            \
     DIRECTIVE(MIN_REPLICAS_TO_WRITE,                                                               \
-        "With fewer replicas, this node warns in its log and on its status page. Reachable "       \
-        "members count, and so do its own Redis replicas. It refuses writes only if CONFIG SET "   \
-        "has set a value that would not be met even with all members up.")                         \
+        "Writes are refused while this exceeds the number of other members plus their Redis "      \
+        "replicas. Witnesses count, and so do members that are down.")                             \
     DIRECTIVE(MIN_REPLICAS_MAX_LAG,                                                                \
         "A Redis replica counts for min-replicas-to-write for this many seconds after its last "   \
-        "acknowledgement. 0 turns min-replicas-to-write off.")                                     \
+        "acknowledgement. 0 turns min-replicas-to-write off on this node.")                        \
     DIRECTIVE(REPLICA_MODULES,                                                                     \
         "The modules that all Redis replicas of this node have: json, bloom, search, timeseries, " \
         "vectorset or all. The node refuses a replica while the data needs a module that is not "  \

@@ -632,6 +632,7 @@ void event_loop_start(struct server *server) {
     ev_idle_init(&state->no_wait, on_no_wait);
     double period_s = 1.0 / (double)CONFIG_NUMBER(&server->config, HZ);
     ev_timer_init(&server->cron_timer, on_cron, period_s, period_s);
+    min_replicas_update(server);
     ev_io_init(&state->disk_watcher, on_disk, disk_descriptor(server->disk), EV_READ);
     ev_io_init(&state->signal_watcher, on_signal, open_signals(), EV_READ);
     state->end_watcher.data = state->begin_watcher.data = state->read_watcher.data = server;

@@ -181,7 +181,7 @@ def test_rewrite_keeps_every_value(reference):
         return {name: (read(client, name), value) for name, value in wanted.items() if read(client, name) != value}
     node.kill()
     node.start()
-    nodes.wait_until_served([node])
+    await_fact(lambda: node.ask("EXISTS key") == b":0\r\n", "it serves, though min-replicas-to-write refuses writes")
     expect(differences(Connection(node)), {}, "after a restart")
     node.kill()
     expect(differences(start_reference(reference, path, node)), {}, "on the reference")

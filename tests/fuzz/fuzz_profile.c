@@ -16,6 +16,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     size_t behind = (has_standalone ? 4 : 0) + (breakage_size > 0 ? 1 + breakage_size : 0);
     behind += profile.has_priority ? 4 : 0;
     behind += profile_failover_equal(profile.failover, (struct profile_failover){0}) ? 0 : 11;
+    behind += profile.redis_replicas != 0 ? 2 : 0;
     CHECK(memcmp(wire.data + 1, data + 1, wire.size - 1 - behind) == 0);
     CHECK(profile_decode(buffer_bytes(&wire), &again) == ERROR_NONE);
     CHECK(again.serves == profile.serves && again.is_stopping == profile.is_stopping);
@@ -24,6 +25,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     CHECK(strcmp(again.breakage, profile.breakage) == 0);
     CHECK(again.has_priority == profile.has_priority && again.priority == profile.priority);
     CHECK(profile_failover_equal(again.failover, profile.failover));
+    CHECK(again.redis_replicas == profile.redis_replicas);
     buffer_clear(&wire);
     return 0;
 }

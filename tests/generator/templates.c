@@ -119,8 +119,8 @@ static void put_category(struct generator *generator, struct buffer *out) {
 /* Any replicated setting except the timing, the limits, the modules and cluster mode, which the
  * tests themselves depend on. */
 static void put_setting(struct generator *generator, struct buffer *out) {
-    static const char *const fixed[] = {"raft-",     "proto-",   "lua-",    "command-",
-                                        "databases", "cluster-", "enabled-"};
+    static const char *const fixed[] = {"raft-",     "proto-",   "lua-",     "command-",
+                                        "databases", "cluster-", "enabled-", "min-replicas-"};
     uint32_t count = 0;
     while (settings_name(count) != NULL)
         count++;

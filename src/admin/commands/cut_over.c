@@ -192,8 +192,17 @@ static void adopt_fence(void) {
     if (move_observe(move) != COPY_NONE && missing == 0) at_exit = FENCE_LIFTED;
 }
 
+/* The setting has no effect until the cluster stops following. */
+static void check_min_replicas(void) {
+    long long possible = text_number(text_field(move->node->info, "min_slaves_possible_slaves"));
+    if (possible >= 0 && possible < remote_min_replicas(move->node))
+        fail(formatted("add members, or run: hamok set min-replicas-to-write %lld", possible),
+             "the cluster would refuse writes, because of its min-replicas-to-write");
+}
+
 static void prepare(void) {
     struct remote *redis = &move->redis;
+    check_min_replicas();
     if (!remote_refresh(redis))
         fail(redis->failure >= FAILURE_TLS
                  ? remote_advice(redis)

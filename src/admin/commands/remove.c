@@ -18,6 +18,15 @@ static bool has_traces(const struct membership *cluster, const struct address *a
            setup_read_copy(setup, address->host).size > 0;
 }
 
+static void check_min_replicas(const struct membership *cluster) {
+    const struct node *node = view_data_node(&cluster->view);
+    long long possible = answer_number(node->answer, "min_slaves_possible_slaves");
+    const char *wanted = membership_setting(cluster, node, "min-replicas-to-write");
+    if (possible > 0 && possible == text_number(bytes_of_text(wanted)))
+        fail(formatted("first run: hamok set min-replicas-to-write %lld", possible - 1),
+             "the cluster would refuse writes, because min-replicas-to-write is %s", wanted);
+}
+
 static void ask(const struct view *view, const struct node *node, bool has_yes) {
     int voters = members_count_voters(view, node);
     const char *warning = !node->is_voter   ? ""
@@ -34,6 +43,7 @@ static int run(const struct invocation *invocation) {
     struct address address = membership_resolve(&cluster, invocation->arguments[0]);
     const struct node *node = members_find(&cluster.view, &address);
     if (node != NULL) membership_check_removal(&cluster, node);
+    if (node != NULL) check_min_replicas(&cluster);
     /* Without a set-up, a run that has ended between CONFIG SET and REWRITE leaves no trace. */
     if (node == NULL && !has_traces(&cluster, &address))
         fail(formatted("use a name that hamok status shows. If its removal was interrupted, store "

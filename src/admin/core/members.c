@@ -85,8 +85,8 @@ enum add_step members_add_step(const struct view *view, const struct address *ad
     return members_works(node) && (node->serves || node->is_witness) ? ADD_FINISH : ADD_AWAIT_VOTER;
 }
 
-/* A ^ or $ marks the start or the end of a name. CONFIG SET of maxmemory and requirepass would
- * change all nodes, and that of min-replicas-to-write would fence the node. */
+/* A ^ or $ marks the start or the end of a name. CONFIG SET of maxmemory, requirepass and
+ * min-replicas-to-write would change all nodes. */
 static const char *const own_settings[] = {
     "^bind",        "-bind$",      "^port$",        "-port$",        "-announce-",    "^announce$",
     "^tls-",        "file$",       "filename$",     "^dir$",         "^append",       "^unixsocket",

@@ -235,12 +235,12 @@ static void judge_restore(struct verdict *verdict, const struct answer *reporter
 
 static void judge_min_replicas(struct verdict *verdict, const struct node *leader) {
     struct bytes settings = buffer_bytes(&leader->answer->settings);
-    int64_t good = answer_number(leader->answer, "min_slaves_good_slaves");
+    int64_t possible = answer_number(leader->answer, "min_slaves_possible_slaves");
     int64_t wanted = text_number(text_field(settings, "min-replicas-to-write"));
-    if (good >= 0 && good < wanted)
+    if (possible >= 0 && possible < wanted)
         append(add(verdict, SEVERITY_NO_WRITES, "%s has fewer replicas than min-replicas-to-write",
                    leader->name),
-               "start the missing nodes, or run: hamok set min-replicas-to-write 0");
+               "add members, or run: hamok set min-replicas-to-write 0");
 }
 
 /* What the other shards report about a shard that serves. */

@@ -60,8 +60,24 @@ void replica_restrict(struct replica *replica, uint8_t restriction, bool is_impo
     if (is_imposed) replica->restrictions |= restriction;
 }
 
+void replica_set_redis_replicas(struct replica *replica, uint32_t count) {
+    replica->redis_replicas = count;
+}
+
+int64_t replica_possible_replicas(const struct replica *replica) {
+    const struct members *members = replica_members(replica);
+    if (members == NULL || replica->redis_replicas == REPLICAS_NOT_COUNTED) return -1;
+    return (int64_t)members->count - 1 + replica->redis_replicas;
+}
+
+static bool lacks_replicas(const struct replica *replica) {
+    int64_t possible = replica_possible_replicas(replica);
+    return possible >= 0 && possible < storages_settings(replica->storages)->min_replicas_to_write;
+}
+
 uint8_t replica_restrictions(const struct replica *replica) {
-    return source_is_followed(storages_source(replica->storages)) ? 0 : replica->restrictions;
+    if (source_is_followed(storages_source(replica->storages))) return 0;
+    return replica->restrictions | (lacks_replicas(replica) ? RESTRICT_WRITES : 0);
 }
 
 /* Older members do not report a failover, which ends the refusal of writes. */
@@ -116,9 +132,14 @@ static const char *name_own_address(struct replica *replica, const char *general
 
 /* As in Redis, a script without flags may start. But if its record cannot carry the restriction,
  * nothing would stop its writes. */
-struct verdict check_restricted_command(struct replica *replica, const struct session *session,
+struct verdict check_restricted_command(struct replica *replica, struct session *session,
                                         const struct command *command, struct bytes first) {
     uint8_t restrictions = restrictions_of(replica, session);
+    /* Another node may have acknowledged a lower min-replicas-to-write. */
+    if ((restrictions & RESTRICT_WRITES) != 0 &&
+        (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0 &&
+        session_is_outdated(replica, session))
+        return verdict_wait(REASON_STALE_STATE);
     const char *text = restriction_refusal(restrictions, command);
     const char *write_refusal = restriction_write_refusal(restrictions);
     if (write_refusal != NULL && command->declares_writes != NULL) {

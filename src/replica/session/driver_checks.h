@@ -28,16 +28,16 @@ static inline struct verdict check_script_memory(struct replica *replica, struct
 }
 
 /* `first` is the command's first argument, or empty. */
-struct verdict check_restricted_command(struct replica *replica, const struct session *session,
+struct verdict check_restricted_command(struct replica *replica, struct session *session,
                                         const struct command *command, struct bytes first);
 
 static inline bool session_may_be_restricted(const struct replica *replica,
                                              const struct session *session) {
-    return UNLIKELY((replica->restrictions | session->multi_restrictions) != 0);
+    return UNLIKELY((replica->restrictions | session->multi_restrictions) != 0 ||
+                    storages_settings(replica->storages)->min_replicas_to_write != 0);
 }
 
-static inline struct verdict check_restrictions(struct replica *replica,
-                                                const struct session *session,
+static inline struct verdict check_restrictions(struct replica *replica, struct session *session,
                                                 const struct request *request) {
     if (!session_may_be_restricted(replica, session)) return verdict_run();
     struct bytes first = request->count > 1 ? request->args[1] : (struct bytes){0};

@@ -373,6 +373,12 @@ void replica_expire_lazily(struct replica *replica, bool lazily);
 void replica_set_snapshot_limits(struct replica *replica, struct replica_snapshot_limits limits);
 /* Imposes or lifts an enum restriction (storages/core/command/restrictions.h). */
 void replica_restrict(struct replica *replica, uint8_t restriction, bool is_imposed);
+/* The Redis replicas that count for min-replicas-to-write. REPLICAS_NOT_COUNTED turns it off. */
+#define REPLICAS_NOT_COUNTED UINT32_MAX
+void replica_set_redis_replicas(struct replica *replica, uint32_t count);
+/* Those, and the other members, up or down. RESTRICT_WRITES is in force while that setting exceeds
+ * the result. -1: it is off, or the members are not known yet. */
+int64_t replica_possible_replicas(const struct replica *replica);
 /* Those in force. A cluster that follows a Redis is read-only, and has none. */
 uint8_t replica_restrictions(const struct replica *replica);
 /* Those that REPLICAOF NO ONE imposes now: none unless this node is a follower of other members. */

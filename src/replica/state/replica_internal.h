@@ -492,7 +492,8 @@ struct replica {
     const struct shard_member *successor; /* replica_redirect_clients(), or NULL */
 
     /* Written by: session/driver_checks.c */
-    uint8_t restrictions; /* see replica_restrictions() */
+    uint8_t restrictions;    /* see replica_restrictions() */
+    uint32_t redis_replicas; /* see replica_set_redis_replicas() */
 
     /* Written by: consensus/held_writes.c */
     bool may_drop_writes;

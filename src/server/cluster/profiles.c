@@ -27,6 +27,7 @@ struct profiles {
     uint64_t next_round_us;
     bool sent_serves, sent_stopping;
     struct profile_failover failover; /* this node's */
+    uint16_t redis_replicas;          /* likewise */
 };
 
 struct profiles *profiles_create(void) {
@@ -171,6 +172,7 @@ static void describe_self(const struct server *server, const struct member *self
                         ? 0
                         : profiles_own_priority(config),
         .failover = server->profiles->failover,
+        .redis_replicas = server->profiles->redis_replicas,
     };
     snprintf(profile->run_id, sizeof(profile->run_id), "%s", server->run_id);
     snprintf(profile->version, sizeof(profile->version), "%s", HAMOK_VERSION);
@@ -227,6 +229,15 @@ struct profile_failover profiles_failover(const struct server *server, uint32_t 
     CHECK(id <= RAFT_NODES_MAX);
     const struct known_profile *known = &server->profiles->of[id];
     return is_heard(server, known) ? known->profile.failover : (struct profile_failover){0};
+}
+
+uint32_t profiles_redis_replicas(const struct server *server) {
+    uint32_t count = server->profiles->redis_replicas;
+    for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++) {
+        const struct known_profile *known = &server->profiles->of[id];
+        if (is_heard(server, known)) count += known->profile.redis_replicas;
+    }
+    return count;
 }
 
 uint32_t profiles_breaking_nodes(const struct server *server) {
@@ -298,14 +309,25 @@ void profiles_send(struct server *server, uint32_t peer) {
     server->profiles->of[peer].sent_us = server->turn_began_us;
 }
 
-void profiles_set_failover(struct server *server, struct profile_failover failover) {
-    if (LIKELY(profile_failover_equal(server->profiles->failover, failover))) return;
-    server->profiles->failover = failover;
+static void send_to_all(struct server *server) {
     if (server->peers == NULL) return;
     struct peer_status status;
     for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++)
         if (peers_status(server->peers, id, &status)) profiles_send(server, id);
     peers_flush(server->peers);
+}
+
+void profiles_set_failover(struct server *server, struct profile_failover failover) {
+    if (LIKELY(profile_failover_equal(server->profiles->failover, failover))) return;
+    server->profiles->failover = failover;
+    send_to_all(server);
+}
+
+void profiles_set_redis_replicas(struct server *server, uint32_t count) {
+    uint16_t reported = count < UINT16_MAX ? (uint16_t)count : UINT16_MAX;
+    if (server->profiles->redis_replicas == reported) return;
+    server->profiles->redis_replicas = reported;
+    send_to_all(server);
 }
 
 void profiles_tend(struct server *server) {

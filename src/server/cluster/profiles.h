@@ -43,5 +43,8 @@ bool profiles_receive(struct server *server, uint32_t from, struct bytes packet,
 void profiles_send(struct server *server, uint32_t peer);
 /* Sets that part of this node's profile, and sends a change at once. */
 void profiles_set_failover(struct server *server, struct profile_failover failover);
+/* The same for its Redis replicas, and their sum over all members that are not silent. */
+void profiles_set_redis_replicas(struct server *server, uint32_t count);
+uint32_t profiles_redis_replicas(const struct server *server);
 /* At the end of each event-loop iteration: sends the profiles that are due. */
 void profiles_tend(struct server *server);

@@ -366,11 +366,15 @@ static const char *why_not_in_part(const struct command_call *call) {
     return replica_unavailable_error(replica);
 }
 
+static bool sets_row(const struct command_call *call, enum config_id id) {
+    for (uint32_t i = 2; i + 1 < call->count; i += 2)
+        if (config_find(call->args[i]) == id) return true;
+    return false;
+}
+
 /* On a witness, the value stays local and has no effect. */
 static bool sets_maxmemory(const struct command_call *call) {
-    for (uint32_t i = 2; i + 1 < call->count; i += 2)
-        if (config_find(call->args[i]) == CONFIG_MAXMEMORY_ROW) return !is_on_witness(call);
-    return false;
+    return sets_row(call, CONFIG_MAXMEMORY_ROW) && !is_on_witness(call);
 }
 
 static bool can_share_maxmemory(const struct command_call *call) {
@@ -452,9 +456,10 @@ static void change(struct command_call *call, const struct config *wanted, bool 
         if (sets_maxmemory(call) && !logs_maxmemory(call)) defer_maxmemory(call, wanted);
         answer_set(call);
     }
-    /* The rest of a pipeline waits for maxmemory, which is checked before a write enters the log.
+    /* The rest of a pipeline waits for the limits that are checked before a write enters the log.
      */
-    if (call->instead != NULL && (is_mixed || sets_maxmemory(call)) && !call->in_group)
+    bool limits_writes = sets_maxmemory(call) || sets_row(call, CONFIG_MIN_REPLICAS_TO_WRITE_ROW);
+    if (call->instead != NULL && (is_mixed || limits_writes) && !call->in_group)
         config_transaction_begin(server, call, &before, server_undo, sets_limit_last);
     buffer_clear(&error);
     config_clear(&before);

@@ -371,8 +371,7 @@
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_CHOICE_OF(diskless_load))                    \
     X(REPL_DISABLE_TCP_NODELAY, "repl-disable-tcp-nodelay", NULL, "no",                            \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
-    X(MIN_REPLICAS_TO_WRITE, "min-replicas-to-write", "min-slaves-to-write", "0",                  \
-      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
+    SETTING(MIN_REPLICAS_TO_WRITE, "min-slaves-to-write", NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER) \
     X(MIN_REPLICAS_MAX_LAG, "min-replicas-max-lag", "min-slaves-max-lag", "10",                    \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
     /* Redis Cluster */                                                                            \

@@ -525,12 +525,8 @@ static struct health assess_resources(const struct health_facts *facts) {
     if (facts->is_fenced)
         return (struct health){
             "warning", "This node refuses writes, because min-replicas-to-write cannot be met.",
-            "Lower it with CONFIG SET on this node.", "reference/errors.md#noreplicas"};
+            "Add members, or lower it with CONFIG SET.", "reference/errors.md#noreplicas"};
     if (facts->expiring_certificate != NULL) return describe_expiry(facts);
-    if (facts->lacks_replicas)
-        return (struct health){
-            "warning", "Writes are accepted with fewer replicas than min-replicas-to-write.",
-            "Add members to the cluster, or lower the setting.", "reference/errors.md#noreplicas"};
     struct health shards = assess_other_shards(facts);
     if (shards.summary[0] != '\0') return shards;
     struct health health =

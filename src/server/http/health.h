@@ -64,8 +64,7 @@ struct health_facts {
     bool awaits_edits, awaits_removal, has_skipped_edit; /* struct startup_status */
     const char *edit_error, *differing_directive;        /* or NULL */
     bool is_promoted;                                    /* status_is_promoted() */
-    bool lacks_replicas;                                 /* for min-replicas-to-write */
-    bool is_fenced;                                      /* it refuses writes for that reason */
+    bool is_fenced;                                      /* min-replicas-to-write cannot be met */
     bool has_crashed_graphs; /* vector graphs are disabled, and not by the configuration */
     /* With several shards. */
     bool has_other_shards;

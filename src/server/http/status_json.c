@@ -291,7 +291,6 @@ static void put_health(const struct observation *now, const struct charts *chart
         .differing_directive = server->startup->differing_directive,
         .awaits_removal = server->startup->removal[0] != '\0',
         .has_skipped_edit = server->startup->skipped_edits > 0,
-        .lacks_replicas = server->lacks_replicas,
         .is_promoted = status_is_promoted(server),
         .is_fenced = min_replicas_refuses_writes(server),
         .has_crashed_graphs = replica_search_graphs_crashed(server->replica),

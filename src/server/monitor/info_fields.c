@@ -1017,6 +1017,11 @@ static void print_failover_state(const struct info_facts *facts, struct buffer *
 }
 
 DEFINE_NUMBER(flush_refused, (replica_restrictions(facts->server->replica) & RESTRICT_FLUSHES) != 0)
+static void print_possible_replicas(const struct info_facts *facts, struct buffer *out) {
+    if (min_replicas_is_on(facts->server))
+        buffer_append_format(out, "min_slaves_possible_slaves:%lld\r\n",
+                             (long long)replica_possible_replicas(facts->server->replica));
+}
 DEFINE_NUMBER(promotion_pending, status_is_promoted(facts->server))
 
 static const struct info_field replication_fields[] = {
@@ -1027,6 +1032,7 @@ static const struct info_field replication_fields[] = {
     TEXT("last_source", print_last_source),
     NUMBER("flush_refused", flush_refused),
     NUMBER("promotion_pending", promotion_pending),
+    LINES(print_possible_replicas),
     TEXT("master_failover_state", print_failover_state),
     TEXT("master_replid", print_replication_id),
     TEXT("master_replid2", print_previous_id),

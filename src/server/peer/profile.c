@@ -75,6 +75,7 @@ void profile_encode(const struct profile *profile, struct buffer *out) {
     if ((flags & FLAG_BREAKAGE) != 0) append_text(out, profile->breakage);
     if (profile->has_priority) buffer_append_u32(out, profile->priority);
     if ((flags & FLAG_FAILOVER) != 0) append_failover(out, profile->failover);
+    if (profile->redis_replicas != 0) buffer_append(out, &profile->redis_replicas, 2);
 }
 
 static enum error take_text(struct bytes *rest, char *text, size_t capacity) {
@@ -149,6 +150,7 @@ enum error profile_decode(struct bytes body, struct profile *profile) {
         error = take_priority(&rest, &decoded.priority);
     if (error == ERROR_NONE && (body.data[0] & FLAG_FAILOVER) != 0)
         error = take_failover(&rest, &decoded.failover);
+    if (error == ERROR_NONE && rest.size >= 2) decoded.redis_replicas = load_u16(rest.data);
     if (error == ERROR_NONE) *profile = decoded;
     return error;
 }

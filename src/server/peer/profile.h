@@ -16,6 +16,7 @@
  *                 with flag 32: that text
  *                 with flag 64: the priority (4 bytes)
  *                 with flag 128: refuses_flushes, has_cut_over, primary (1 byte each), term (8)
+ *                 unless it is 0: the number of Redis replicas (2 bytes)
  *
  * Later versions may append fields, which the reader ignores. Pure. */
 #pragma once
@@ -63,6 +64,7 @@ struct profile {
     struct profile_announcement cluster;
     char breakage[PROFILE_BREAKAGE_SIZE]; /* its clients' commands that shards would break, or "" */
     struct profile_failover failover;
+    uint16_t redis_replicas; /* that count for min-replicas-to-write */
 };
 
 /* Whether it is one of the ports for data clients. */

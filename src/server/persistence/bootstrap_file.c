@@ -94,6 +94,8 @@ static void take_settings(struct bootstrap_plan *own, const struct rdb_reader *r
         enum config_id id = config_find(name);
         if (own->settings[id].source == SETTING_FROM_FILE) continue;
         if (config_has_no_choice(id) && id != CONFIG_REPORTED_VERSION_ROW) continue;
+        /* The backup may be of a fenced cluster, or of a larger one. */
+        if (id == CONFIG_MIN_REPLICAS_TO_WRITE_ROW) continue;
         if (is_memory_only && !is_kept_without_log(name)) continue;
         if (find_number(reader, RDB_AUX_SETTING, settings_name(i), &setting.value) || is_current)
             (void)bootstrap_plan_set(own, name, setting);

@@ -154,8 +154,10 @@ static int64_t value_in_force(const struct step *step, enum config_id id) {
 static bool has_effect(const struct step *step, const struct config_item *item, enum config_id id) {
     const struct configured *files = &step->startup->files;
     if (config_has_no_choice(id)) return false;
-    /* Its lines are older than the setting, and reach the log when the feature level allows it. */
+    /* Their lines are older than the settings, and reach the log when the feature level allows it.
+     */
     if (id == CONFIG_RENAME_COMMAND_ROW) return script_names_are_supported(step);
+    if (id == CONFIG_MIN_REPLICAS_TO_WRITE_ROW) return min_replicas_are_supported(step);
     /* A new line above the default asks for at least that many, which databases_propose() gives. */
     if (id == CONFIG_DATABASES_ROW && files->values[id] > STORAGES_DATABASES_DEFAULT)
         return config_item_base(item) != 0 &&

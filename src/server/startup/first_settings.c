@@ -218,6 +218,26 @@ void databases_propose(const struct step *step) {
     log_arguments_add_number(&step->actions->proposal, wanted);
 }
 
+bool min_replicas_are_supported(const struct step *step) {
+    return step_level(step) >= LEVEL_OF_FENCES &&
+           !shard_state_has_older(storages_shards(step->storages), LEVEL_OF_FENCES);
+}
+
+void min_replicas_propose(const struct step *step) {
+    const enum config_id id = CONFIG_MIN_REPLICAS_TO_WRITE_ROW;
+    struct first_settings *settings = &step->startup->settings;
+    if (!min_replicas_are_supported(step)) {
+        settings->defers_min_replicas = true;
+        return;
+    }
+    settings->defers_min_replicas &= is_wanted(step, id);
+    /* A new cluster gets the value with its other first settings. */
+    if (!settings->defers_min_replicas || !has_begun(step)) return;
+    log_arguments_add_words(&step->actions->proposal, BYTES("raft set nx"));
+    setting_add_pair(step->storages, step->startup->config, id, first_value(step, id),
+                     &step->actions->proposal);
+}
+
 /* --- the claim -------------------------------------------------------------------------------- */
 
 bool claim_is_pending(const struct startup *startup, const struct storages *storages) {

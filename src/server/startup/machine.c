@@ -122,6 +122,7 @@ static const struct {
     [PROPOSAL_USERS] = {first_users_propose, first_users_done, 1000, false},
     [PROPOSAL_SOURCE] = {first_source_propose, first_source_done, 200, false},
     [PROPOSAL_DATABASES] = {databases_propose, NULL, 1000, false},
+    [PROPOSAL_MIN_REPLICAS] = {min_replicas_propose, NULL, 1000, false},
     [PROPOSAL_SCRIPT_NAMES] = {script_names_propose, script_names_done, 1000, false},
     [PROPOSAL_WITHDRAWAL] = {withdrawal_propose, NULL, 1000, true},
     [PROPOSAL_EDIT] = {edits_propose, edits_done, 1000, true},

@@ -24,6 +24,7 @@ enum proposal {
     PROPOSAL_USERS,
     PROPOSAL_SOURCE,
     PROPOSAL_DATABASES,
+    PROPOSAL_MIN_REPLICAS,
     PROPOSAL_SCRIPT_NAMES,
     PROPOSAL_WITHDRAWAL,
     PROPOSAL_EDIT,
@@ -46,7 +47,8 @@ struct edit_decision {
 
 struct first_settings {
     bool is_open;
-    bool has_begun;    /* some are in the log */
+    bool has_begun;           /* some are in the log */
+    bool defers_min_replicas; /* this run has seen a cluster without that setting */
     uint64_t since_us; /* the last attempt, or the last sign that the leader has more to do */
     int64_t values[CONFIG_ROW_COUNT]; /* of the files, or of the plan */
     bool was_set[CONFIG_ROW_COUNT];   /* the log has had a value other than the default */
@@ -174,6 +176,9 @@ bool first_settings_are_due(const struct step *step);
 void first_settings_propose(const struct step *step);
 void first_settings_done(const struct step *step, struct bytes reply);
 void databases_propose(const struct step *step);
+/* A line for min-replicas-to-write may be older than the setting. It waits for an upgrade. */
+bool min_replicas_are_supported(const struct step *step);
+void min_replicas_propose(const struct step *step);
 /* Whether the claim of `cluster-slots` has yet to enter the log. */
 bool claim_is_pending(const struct startup *startup, const struct storages *storages);
 bool claim_is_joining(const struct startup *startup, const struct storages *storages);

@@ -1,8 +1,7 @@
-/* restrictions.h: commands that one node refuses for its own clients, because of an operator's
- * earlier command to that node.
+/* restrictions.h: commands that one node refuses for its own clients.
  *
- * They are not replicated state. The node refuses such a command before the log. A script's record
- * carries the restrictions, so that every node refuses its calls alike. */
+ * They depend on state that is not replicated. The node refuses such a command before the log. A
+ * script's record carries the restrictions, so that every node refuses its calls alike. */
 #pragma once
 
 #include "storages/core/command/command.h"

@@ -211,7 +211,10 @@ enum eviction_policy {
       0, 0, INT64_MAX, LEVEL_OF_SCRIPT_NAMES)                                                      \
     /* Only commands set it. The apply does not read it, and the directive is each node's own. */  \
     X(MAXMEMORY, maxmemory, "maxmemory",                                                           \
-      MAXMEMORY_UNSET, MAXMEMORY_UNSET - 100, INT64_MAX, LEVEL_OF_GROUP_MAXMEMORY)
+      MAXMEMORY_UNSET, MAXMEMORY_UNSET - 100, INT64_MAX, LEVEL_OF_GROUP_MAXMEMORY)                 \
+    /* The apply does not read it: see command/restrictions.h. */                                  \
+    X(MIN_REPLICAS_TO_WRITE, min_replicas_to_write, "min-replicas-to-write",                       \
+      0, 0, INT32_MAX, LEVEL_OF_FENCES)
 /* clang-format on */
 
 #define SETTING_ENUMERATOR(symbol, ...) SETTING_##symbol##_ROW,

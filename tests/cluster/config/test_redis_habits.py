@@ -11,11 +11,10 @@ from harness import build, nodes, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
-from harness.replicas import Replica, await_log
+from harness.replicas import await_log
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
 
 ENDLESS_DRAIN = ["--shutdown-timeout", "1000"]  # A shutdown that waits for its timeout fails the test.
-NO_REPLICAS = "fewer replicas than min-replicas-to-write"
 
 
 def ask(server, line):
@@ -354,16 +353,6 @@ def test_edited_replicaof():
         check(ask(node, "SET key own").startswith("-READONLY"), "removing the line does not undo the command")
 
 
-@pytest.mark.http
-def test_min_replicas_on_one_node():
-    with web.cluster(build.SERVER, 1, ["--min-replicas-to-write", "1"]) as (node,):
-        await_log(node, NO_REPLICAS)
-        await_fact(lambda: NO_REPLICAS in web.summary(node), "the status page warns")
-        expect(ask(node, "SET key 1"), "+OK", "a write, as in the releases")
-        with Replica(node):
-            await_fact(lambda: NO_REPLICAS not in web.summary(node), "a Redis replica counts")
-
-
 def test_maxmemory_on_a_follower_only():
     with web.cluster(build.SERVER, 3, [*nodes.CALM, "--maxmemory-policy", "allkeys-lru"]) as members:
         follower = next(node for node in members if "role:master" not in ask(node, "INFO replication"))
@@ -384,7 +373,6 @@ def test_three_nodes():
         await_level(last)
         stop(last)
         for node in others:
-            await_log(node, NO_REPLICAS)
             nodes.await_ok(node, "FLUSHALL")
         copy_redis_files(last, "dump.rdb")
         expect_refusal(last, "bootstrap a new cluster")

@@ -2,10 +2,13 @@
 min-replicas-to-write cannot be met."""
 import contextlib
 import hashlib
+import os
+import shutil
 
 import pytest
 
 from harness import build, nodes, shards, web
+from harness.admin import Admin
 from harness.checks import check, expect
 from harness.connection import Connection, request
 from harness.nodes import RedisServer
@@ -105,13 +108,13 @@ def test_writes_after_promotion():
 @pytest.mark.http
 def test_promotion_and_probes():
     with web.cluster(build.SERVER, 3, nodes.CALM) as members:
-        node = nodes.follower(members)
+        node, former = nodes.follower(members), nodes.leader(members)
         await_fact(lambda: web.get(node, "/readyz").status == 200, "it is ready")
         expect(ask(node, "REPLICAOF NO ONE"), "+OK", "REPLICAOF NO ONE")
         await_fact(lambda: web.get(node, "/readyz").status == 503, "it is not ready")
         expect(web.get(node, "/member").status, 200, "it is still a working member")
         check("REPLICAOF NO ONE" in web.summary(node), "the status page")
-        expect(nodes.leader(members).do("REPLICAOF", *node.address), "+OK", "the former master names it")
+        expect(former.do("REPLICAOF", *node.address), "+OK", "the former master names it")
         expect(pipeline(node, "SET key 1", "ROLE")[1][0], "master", "its role does not change")
         await_failover(node)
         await_fact(lambda: web.get(node, "/readyz").status == 200, "it is ready again")
@@ -395,39 +398,106 @@ def test_fence_as_in_redis():
         check(nodes.equal_states(members), "every node has refused the scripts' calls")
 
 
+def writing(members):
+    return [ask(node, "SET key 1") for node in members]
+
+
+@pytest.mark.parametrize("witnesses", [0, 1])
+def test_fence_of_the_cluster(witnesses):
+    with nodes.Cluster(build.SERVER, 3, [*nodes.CALM, "--min-slaves-to-write", "2"], witnesses=witnesses) as members:
+        data = nodes.Members(members[:3 - witnesses])
+        leader, follower = data.leader(), data.follower()
+        expect(ask(follower, "CONFIG GET min-replicas-to-write")[1], "2", "the line")
+        members[2 if witnesses else members.index(follower)].kill()
+        expect(set(writing(data.running())), {"+OK"}, "a member that is down counts")
+        next(node for node in members if node.process is None).start()
+        nodes.wait_until_served(members)
+
+        expect(pipeline(follower, "SET short 1 PX 100", "CONFIG SET min-replicas-to-write 3", "SET key 2"),
+               ["+OK", "+OK", NO_REPLICAS], "the fence")
+        restart(follower)
+        await_fact(lambda: set(writing(data)) == {NO_REPLICAS}, "it covers all nodes, and survives a restart")
+        await_fact(lambda: Connection(leader).info("expired_keys") == "1", "keys still expire")
+        expect(ask(follower, "ACL SETUSER app on"), "+OK", "users can be changed")
+        with Replica(follower):
+            await_fact(lambda: set(writing(data)) == {"+OK"}, "a Redis replica counts on every node")
+        await_fact(lambda: set(writing(data)) == {NO_REPLICAS}, "the Redis replica is gone")
+        expect(ask(leader, "CONFIG SET min-replicas-to-write 2"), "+OK", "lowering it")
+        expect(set(writing(reversed(data))), {"+OK"}, "it applies on every node at once")
+
+
 @pytest.mark.http
-def test_only_a_value_that_cannot_be_met():
-    with web.cluster(build.SERVER, 3, [*nodes.CALM, "--min-replicas-to-write", "3"]) as members:
-        node = nodes.leader(members)
-        other, last = (member for member in members if member is not node)
-        expect(pipeline(node, "CONFIG SET hz 20", "SET key 1"), ["+OK"] * 2, "a value from the file")
-        expect(pipeline(node, "CONFIG SET min-replicas-to-write 3", "SET key 2"), ["+OK", NO_REPLICAS], "the command")
-        await_fact(lambda: "This node refuses writes" in web.summary(node), "the status page")
-        expect(ask(other, "SET key 3"), "+OK", "another node")
-        with Replica(node):
-            nodes.await_ok(node, "SET key 4")
-            await_fact(lambda: Connection(node).info("min_slaves_good_slaves") == "3", "a Redis replica counts")
-        await_fact(lambda: ask(node, "SET key 5") == NO_REPLICAS, "the Redis replica is gone")
+@pytest.mark.parametrize("log", ["yes", "no"])
+def test_line_on_a_single_node(directory, log):
+    path = directory / "redis.conf"
+    path.write_text("min-replicas-to-write 1\n")
+    node = nodes.Node(build.SERVER, nodes.free_port([]), f"{directory}/node", ["--raft-log", log])
+    node.http_port = nodes.free_port([node.address[1]])
+    node.command[1:1] = [str(path), "--http-port", str(node.http_port)]
+    node.start()
+    await_fact(lambda: node.ask("SET key 1")[:8] not in (b"", b"-LOADING"), "it serves")
+    expect(pipeline(node, "SET key 1", "GET key"), [NO_REPLICAS, None], "as in Redis")
+    await_fact(lambda: "min-replicas-to-write is 1" in node.log(), "the server log")
+    await_fact(lambda: "min-replicas-to-write" in web.summary(node), "the status page")
+    node.kill()
+    path.write_text("")
+    node.start()
+    nodes.await_ok(node, "SET key 1")
 
-        expect(ask(node, "CONFIG SET min-replicas-to-write 2"), "+OK", "a value that the members can meet")
-        last.kill()
-        await_fact(lambda: Connection(node).info("min_slaves_good_slaves") == "1", "a member is down")
-        expect(ask(node, "SET key 6"), "+OK", "a rolling restart is no outage")
+
+def test_hamok_and_the_fences():
+    def output(*words):
+        done = Admin.of(members).run(*words)
+        return done.stdout + done.stderr
+
+    with three_nodes("--min-replicas-to-write", "2") as members:
+        node = promote(members)
+        check("refuses writes after REPLICAOF NO ONE" in output("status"), "hamok status")
+        removal = ("remove", "%s:%d" % node.address, "--yes")
+        check("hamok set min-replicas-to-write 1" in output(*removal), "the removal would stop all writes")
+        expect(ask(node, "CONFIG SET min-replicas-to-write 3"), "+OK", "a promoted node changes settings")
+        await_fact(lambda: "fewer replicas than min-replicas-to-write" in output("status"), "hamok status")
+        output("set", "min-replicas-to-write", "1")
+        output(*removal)
+        remaining = others(members, node)
+        expect([len(ask(remaining[0], "RAFT NODES")), *writing(remaining)], [2, "+OK", "+OK"], "the removal")
 
 
-def test_fence_during_an_upgrade():
-    """An older member could not refuse a script's calls, so no script starts that may write."""
-    with three_nodes("--raft-peer-protocol", "22") as members:
-        replies = pipeline(members[0], "CONFIG SET min-replicas-to-write 99", "SET key 1",
-                           ["EVAL", SET_SCRIPT, 1, "key"], "FCALL reads 0", "GET key")
-        expect(replies, ["+OK", NO_REPLICAS, NO_REPLICAS, 1, "value"], "the fence")
+def test_backup_of_a_fenced_node():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
+        expect(pipeline(node, "SET key 1", "CONFIG SET min-replicas-to-write 99", "SAVE"), ["+OK"] * 3, "the backup")
+        restored = nodes.Cluster(build.SERVER, 1)
+        os.makedirs(restored.nodes[0].directory)
+        shutil.copy(f"{node.directory}/dump.rdb", restored.nodes[0].directory)
+        with restored as (copy,):
+            expect(ask(copy, "INCR key"), 2, "the restored node accepts writes")
+
+
+@old_releases.MAY_COMPILE
+@pytest.mark.parametrize("count, lines, value", [(1, [0], 1), (3, [0, 1, 2], 2), (3, [0], 3), (3, [2], 3)])
+def test_line_in_an_upgrade(count, lines, value):
+    cluster = nodes.Cluster(old_releases.server("7965ca1"), count, nodes.CALM)
+    for number in lines:
+        cluster.nodes[number].command += ["--min-replicas-to-write", str(value)]
+    with cluster as members:
+        for node in members:
+            nodes.wait_until_served(members)
+            node.command[0] = build.SERVER
+            restart(node)
+        await_fact(lambda: all(ask(node, "CONFIG GET min-replicas-to-write")[1] == str(value) for node in members),
+                   "the line applies after the upgrade")
+        expect(set(writing(members)), {NO_REPLICAS if value >= count else "+OK"}, "writes")
+        expect(ask(members[0], "CONFIG SET min-replicas-to-write 0"), "+OK", "lowering it")
+        restart(members[lines[0]])
+        expect(set(writing(members)), {"+OK"}, "an unchanged line does not undo the command")
+        expect(ask(members[0], "CONFIG GET min-replicas-to-write")[1], "0", "the setting")
 
 
 # --- both, through the standalone port ----------------------------------------------------------------------------
 
 
 def test_several_shards():
-    with shards.Shards(build.SERVER, [3, 1], spread=True, standalone=True) as (group, _):
+    with shards.Shards(build.SERVER, [3, 1], spread=True, standalone=True) as (group, (single,)):
         nodes.avoid_elections(group)
         node = group.follower()
         port = node.standalone
@@ -445,4 +515,8 @@ def test_several_shards():
                            "EXEC", "GET key", "CONFIG SET min-replicas-to-write 0")
         check(all(reply.startswith(NO_REPLICAS) for reply in (replies[1], replies[2], replies[5][0])), f"{replies}")
         expect(replies[6], "value", "the key")
+        expect(ask(port, "CONFIG SET min-replicas-to-write 99"), "+OK", "the fence")
+        await_fact(lambda: ask(single.standalone, "SET key 1") == NO_REPLICAS, "it covers the other shard")
+        expect(ask(single.standalone, "CONFIG SET min-replicas-to-write 0"), "+OK", "lowering it there")
+        await_fact(lambda: ask(port, "SET b 1") == "+OK", "it reaches this shard")
         expect(pipeline(port, "FLUSHALL", "DBSIZE"), ["+OK", 0], "both are lifted")

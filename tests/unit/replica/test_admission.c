@@ -121,7 +121,7 @@ static void follow_source(void) {
 }
 
 static void fence(void) {
-    replica_restrict(replica, RESTRICT_WRITES, true);
+    storages_settings(replica->storages)->min_replicas_to_write = 99;
 }
 
 static void use_newer_command(void) {
@@ -254,9 +254,20 @@ Test(admission, restricted_writes_are_refused_in_scripts_too, .init = begin, .fi
     exchange(client, "EVAL \"#!lua\\nreturn 1\" 0\r\n", "-" REPLY_NO_REPLICAS "\r\n");
     exchange(client, catches, ":1\r\n");
     exchange(client, "EXISTS k\r\n", ":0\r\n");
-    replica_restrict(replica, RESTRICT_WRITES, false);
+    replica_set_redis_replicas(replica, 99);
     exchange(client, catches, ":0\r\n");
     exchange(client, "EXISTS k\r\n", ":1\r\n");
+}
+
+Test(admission, a_promoted_node_refuses_writes_in_scripts_too, .init = begin, .fini = end) {
+    static const char *const catches = "EVAL \"return redis.pcall('SET', 'k', 1)\" 0\r\n";
+    replica_restrict(replica, RESTRICT_FLUSHES | RESTRICT_PROMOTED, true);
+    exchange(client, catches, "-" REPLY_PROMOTED REPLY_ANY_MEMBER "\r\n");
+    fence();
+    exchange(client, catches, "-" REPLY_NO_REPLICAS "\r\n");
+    replica_set_redis_replicas(replica, REPLICAS_NOT_COUNTED);
+    replica_restrict(replica, RESTRICT_PROMOTED, false);
+    exchange(client, catches, "+OK\r\n");
 }
 
 Test(admission, a_refused_flush_names_the_remedy, .init = begin, .fini = end) {

@@ -75,7 +75,6 @@ static const struct {
     {{THREE_UP, .has_skipped_edit = true}, "warning", "has skipped an edit"},
     {{THREE_UP, .awaits_edits = true}, "starting", "edited configuration"},
     {{THREE_UP, .awaits_edits = true, .edit_error = "MISCONF"}, "starting", "the error MISCONF"},
-    {{THREE_UP, .lacks_replicas = true}, "warning", "fewer replicas"},
     {{THREE_UP, .is_promoted = true}, "warning", "REPLICAOF NO ONE"},
     {{THREE_UP, .is_fenced = true}, "warning", "refuses writes"},
     {{THREE_UP, .has_crashed_graphs = true}, "warning", "Vector graphs are disabled"},

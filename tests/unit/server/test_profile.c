@@ -97,6 +97,16 @@ Test(profile, appends_the_failover) {
     buffer_clear(&out);
 }
 
+Test(profile, appends_the_redis_replicas) {
+    struct profile profile = {.failover.primary = 1, .redis_replicas = 258}, again;
+    struct buffer out = {0};
+    profile_encode(&profile, &out);
+    cr_expect(bytes_equal(bytes_slice(buffer_bytes(&out), out.size - 2, 2), BYTES("\2\1")));
+    cr_assert_eq(profile_decode(buffer_bytes(&out), &again), ERROR_NONE);
+    cr_expect_eq(again.redis_replicas, 258);
+    buffer_clear(&out);
+}
+
 Test(profile, tells_a_working_witness_from_a_node_that_serves) {
     struct profile profile = {.is_working_witness = true}, again;
     struct buffer out = {0};

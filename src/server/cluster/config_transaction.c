@@ -13,6 +13,7 @@ struct config_transaction {
     struct server *server;
     struct submission *submission; /* NULL: the log has replied */
     bool is_released;
+    bool fences;                 /* it sets min-replicas-to-write */
     struct config before, after; /* the node's, without and with its part */
     config_transaction_undo *undo;
     struct buffer limit;        /* the value of maxmemory, if it is still to be submitted */
@@ -29,6 +30,19 @@ static void destroy(void *context) {
     memory_release(transaction);
 }
 
+static void finish(void *context, struct bytes reply) {
+    (void)reply;
+    struct config_transaction *transaction = context;
+    transaction->submission = NULL;
+    if (transaction->is_released) destroy(transaction);
+}
+
+static void submit_next(struct config_transaction *transaction, const struct bytes *args,
+                        uint32_t count, void (*done)(void *context, struct bytes reply)) {
+    transaction->submission = server_submit(transaction->server, args, count, done, transaction);
+    if (transaction->is_released) submission_on_abandon(transaction->submission, destroy);
+}
+
 static void note_reply(void *context, struct bytes reply) {
     struct config_transaction *transaction = context;
     if (transaction->reply.size == 0 || submission_has_failed(reply)) {
@@ -39,17 +53,21 @@ static void note_reply(void *context, struct bytes reply) {
     if (transaction->limit.size > 0 && !submission_has_failed(reply)) {
         const struct bytes args[] = {BYTES("raft"), BYTES("set"), BYTES("maxmemory"),
                                      buffer_bytes(&transaction->limit)};
-        transaction->submission =
-            server_submit(transaction->server, args, COUNT_OF(args), note_reply, transaction);
+        submit_next(transaction, args, COUNT_OF(args), note_reply);
         transaction->limit.size = 0;
-        if (transaction->is_released) submission_on_abandon(transaction->submission, destroy);
         return;
     }
     transaction->ending = submission_ending(transaction->submission);
     if (submission_has_failed(reply))
         transaction->undo(transaction->server, &transaction->before, &transaction->after);
-    transaction->submission = NULL;
-    if (transaction->is_released) destroy(transaction);
+    /* Followers would accept writes until the next heartbeat tells them of the commit. This entry
+     * changes nothing, but tells them now. */
+    const struct bytes nothing[] = {BYTES("raft"), BYTES("set"), BYTES("nx"),
+                                    BYTES("min-replicas-to-write"), BYTES("0")};
+    if (transaction->fences && !submission_has_failed(reply))
+        submit_next(transaction, nothing, COUNT_OF(nothing), finish);
+    else
+        finish(transaction, reply);
 }
 
 static bool poll_transaction(struct task *task, struct command_call *call) {
@@ -88,6 +106,9 @@ void config_transaction_begin(struct server *server, struct command_call *call,
     config_copy(&transaction->after, &server->config);
     enum { WITH_ONE_PAIR = 4 };
     uint32_t count = call->instead_count;
+    for (uint32_t i = 2; i < count; i += 2)
+        transaction->fences |=
+            config_find(call->instead_args[i]) == CONFIG_MIN_REPLICAS_TO_WRITE_ROW;
     if (sets_limit_last && count > WITH_ONE_PAIR) {
         count -= 2;
         CHECK(bytes_equal(call->instead_args[count], BYTES("maxmemory")));

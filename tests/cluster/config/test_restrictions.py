@@ -426,6 +426,14 @@ def test_fence_of_the_cluster(witnesses):
         expect(set(writing(reversed(data))), {"+OK"}, "it applies on every node at once")
 
 
+def test_fence_reaches_a_follower_before_the_reply():
+    with nodes.Cluster(build.SERVER, 2) as members, Connection(members.leader()) as leader, \
+            Connection(members.follower()) as follower:
+        for value, reply in [(99, NO_REPLICAS), (0, "+OK")] * 5:
+            expect([leader.do("CONFIG", "SET", "min-replicas-to-write", value), follower.ask("SET key 1")],
+                   ["+OK", reply], "the next write")
+
+
 @pytest.mark.http
 @pytest.mark.parametrize("log", ["yes", "no"])
 def test_line_on_a_single_node(directory, log):

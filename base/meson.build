@@ -22,6 +22,7 @@ base_sources = files(
   'printable.c',
   'random.c',
   'region.c',
+  'secret_text.c',
   'segments.c',
   'sha1.c',
   'shortest_double.c',

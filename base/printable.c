@@ -49,3 +49,33 @@ void printable_append(struct buffer *out, struct bytes text) {
     }
     if (at > start) buffer_append(out, text.data + start, at - start);
 }
+
+size_t printable_invisible_size(struct bytes text, size_t at) {
+    static const struct {
+        const char *first, *last;
+        bool only_after_ascii; /* elsewhere it is a part of a visible character */
+    } ranges[] = {
+        {"\x01", "\x08", false},
+        {"\x0e", "\x1f", false},
+        {"\x7f", "\x7f", false},
+        {"\xa0", "\xa0", true},                  /* the no-break space of Windows-1252 */
+        {"\xc2\x80", "\xc2\xa0", false},         /* controls and the no-break space */
+        {"\xc2\xad", "\xc2\xad", false},         /* the soft hyphen */
+        {"\xe2\x80\x80", "\xe2\x80\x8b", false}, /* spaces of other widths */
+        {"\xe2\x80\x8c", "\xe2\x80\x8f", true},  /* joiners and marks of direction */
+        {"\xe2\x80\xa8", "\xe2\x80\xaf", false}, /* separators and the narrow no-break space */
+        {"\xe2\x81\x9f", "\xe2\x81\xaf", false}, /* the word joiner and its neighbors */
+        {"\xe3\x80\x80", "\xe3\x80\x80", false}, /* the ideographic space */
+        {"\xef\xbb\xbf", "\xef\xbb\xbf", false}, /* the byte-order mark */
+    };
+    const char *here = text.data + at;
+    if (*here >= ' ' && *here <= '~') return 0;
+    bool is_after_ascii = at == 0 || (unsigned char)here[-1] < 0x80;
+    for (size_t i = 0; i < COUNT_OF(ranges); i++) {
+        size_t size = strlen(ranges[i].first);
+        if (size <= text.size - at && (is_after_ascii || !ranges[i].only_after_ascii) &&
+            memcmp(here, ranges[i].first, size) >= 0 && memcmp(here, ranges[i].last, size) <= 0)
+            return size;
+    }
+    return 0;
+}

@@ -82,7 +82,10 @@ read_variable() {
         if [ -n "${!file-}" ]; then
             [ -z "$text" ] || fail "$name and $file are both set: unset one of them"
             [ "$variable" != "$file" ] || continue
-            text=$(cat -- "${!file}") || fail "can't read $file"
+            case $name in
+            *PASS*) text=$(hamok-server --print-secret "${!file}") ;;
+            *) text=$(cat -- "${!file}") ;;
+            esac || fail "can't read $file"
             [ -n "$text" ] || fail "$file names an empty file: write the value to ${!file}"
             name=$file
         fi
@@ -304,10 +307,20 @@ restrict_addresses() {
     if read_variable ALLOW_REMOTE_CONNECTIONS && ! is_yes; then add_default bind 127.0.0.1 -::1; fi
 }
 
+# Whether release 0.24 took another password from the file that was read last. It dropped only trailing line feeds, and
+# all line ends if it dropped quotes.
+had_other_password() {
+    [[ $variable == *_FILE && -f ${!variable} && -z $(configured 'requirepass|requirepass-file') ]] || return 1
+    local old
+    old=$(<"${!variable}")
+    [[ $old != "$value" && ! (-e $directory/variables-without-quotes && ${old//[$'\r\n']/} == "$value") ]]
+}
+
 # Only the server knows all of its configuration. It refuses to start if the password that is demanded here is missing.
 set_password() {
-    unset HAMOK_PASSWORD_REQUIRED_BY
+    unset HAMOK_PASSWORD_REQUIRED_BY HAMOK_CHANGED_SECRET
     add_defaults PASSWORD:requirepass
+    if had_other_password; then export HAMOK_CHANGED_SECRET=$variable; fi
     [[ $'\n'$defaults != *$'\nrequirepass '* ]] || export HAMOK_PASSWORD_REQUIRED_BY=$variable
 }
 
@@ -458,7 +471,8 @@ program+=("$1")
 options=("${@:2}")
 # The offline tools take no directives.
 for option in "${options[@]}"; do
-    if [[ $2 =~ ^(-v|-h|--version|--help)$ || $option =~ ^--(export|list|recover|check-dump|convert-dump)$ ]]; then
+    if [[ $2 =~ ^(-v|-h|--version|--help)$ ||
+        $option =~ ^--(export|list|recover|(check|convert)-dump|print-secret)$ ]]; then
         directory=$(configured dir)
         run_without_root "${program[@]}" "${options[@]}"
     fi

@@ -16,27 +16,28 @@
 
 enum { FILE_BYTES_MAX = 16 << 20, PIECE_BYTES = 4096 };
 
-struct bytes file_read(const char *path) {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0 && errno == ENOENT) return (struct bytes){0};
+struct bytes file_read_from(int fd, const char *name) {
+    static struct buffer kept; /* keeps the texts reachable for a leak checker */
     struct buffer text = {0};
     ssize_t size = -1;
     while (fd >= 0 && text.size < FILE_BYTES_MAX &&
            (size = read(fd, buffer_reserve(&text, PIECE_BYTES), PIECE_BYTES)) > 0)
         text.size += (size_t)size;
     int error = size < 0 ? errno : size > 0 ? EFBIG : 0;
-    const char *kept = formatted("%.*s", SPAN(text));
-    buffer_clear(&text);
+    buffer_append_byte(&text, '\0');
+    buffer_append(&kept, &text, sizeof(text));
     if (error != 0)
-        misuse("check the path, and run hamok as the file's owner", "cannot read %s: %s", path,
+        misuse("check the path, and run hamok as the file's owner", "cannot read %s: %s", name,
                strerror(error));
-    close(fd);
-    return bytes_of_text(kept);
+    return bytes_of(text.data, text.size - 1);
 }
 
-const char *file_read_line(const char *path) {
-    const char *text = file_read(path).data;
-    return text == NULL ? NULL : formatted("%.*s", (int)strcspn(text, "\r\n"), text);
+struct bytes file_read(const char *path) {
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 && errno == ENOENT) return (struct bytes){0};
+    struct bytes text = file_read_from(fd, path);
+    close(fd);
+    return text;
 }
 
 const char *const *file_list(const char *directory, const char *pattern) {

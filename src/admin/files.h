@@ -6,8 +6,8 @@
 /* The text, followed by a zero byte and valid until the program ends. `data` is NULL if the file
  * does not exist. */
 struct bytes file_read(const char *path);
-/* The first line without its end, or NULL if the file does not exist. */
-const char *file_read_line(const char *path);
+/* The same for the rest of an open file. */
+struct bytes file_read_from(int fd, const char *name);
 /* The paths of the entries whose names match a shell pattern, in order, and then NULL. Valid until
  * the next call. A directory that cannot be read has none. */
 const char *const *file_list(const char *directory, const char *pattern);

@@ -86,8 +86,8 @@ static const char *default_directory(void) {
 static int64_t free_memory(void) {
     struct bytes line = text_field(file_read("/proc/meminfo"), "MemAvailable"), number;
     int64_t available = text_split(&line, ' ', &number) ? text_number(number) * 1024 : INT64_MAX;
-    const char *maximum = file_read_line("/sys/fs/cgroup/memory.max");
-    int64_t limit = maximum == NULL ? -1 : text_number(bytes_of_text(maximum));
+    struct bytes maximum = file_read("/sys/fs/cgroup/memory.max");
+    int64_t limit = text_split(&maximum, '\n', &number) ? text_number(number) : -1;
     if (limit < 0) return available;
     int64_t used = text_number(text_directive(file_read("/sys/fs/cgroup/memory.stat"), "anon"));
     return limit - used < available ? limit - used : available;

@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "src/admin/core/address.h"
+#include "base/secret_text.h"
+#include "src/admin/core/text.h"
+#include "src/admin/files.h"
 #include "src/admin/terminal.h"
 
 static const char *hexadecimal(const unsigned char bytes[static SHA256_DIGEST_LENGTH]) {
@@ -29,14 +31,23 @@ const char *secret_hash(const char *secret) {
     return hexadecimal(hash);
 }
 
+static const char *parse(struct bytes text, const char *name, const char *next) {
+    const char *problem = secret_text_parse(&text);
+    if (problem != NULL) misuse(next, "%s %s", name, problem);
+    const char *warning = secret_text_warning(text);
+    if (warning != NULL) fprintf(stderr, "Warning: %s %s.\n", name, warning);
+    return formatted("%.*s", SPAN(text));
+}
+
 const char *secret_read(const char *name) {
-    char line[LOGIN_SIZE + 1];
+    const char *next = "give it as one line of UTF-8 on standard input";
+    if (!isatty(STDIN_FILENO)) return parse(file_read_from(STDIN_FILENO, name), name, next);
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): only the main thread reads input */
-    const char *text = isatty(STDIN_FILENO) ? getpass(formatted("Enter %s: ", name))
-                                            : fgets(line, sizeof(line), stdin);
-    size_t size = text == NULL ? 0 : strcspn(text, "\r\n");
-    if (size == 0 || size >= LOGIN_SIZE)
-        misuse("give it as one line on standard input", "%s is %s", name,
-               size == 0 ? "empty" : "too long");
-    return formatted("%.*s", (int)size, text);
+    const char *line = getpass(formatted("Enter %s: ", name));
+    return parse(bytes_of_text(line == NULL ? "" : line), name, next);
+}
+
+const char *secret_read_file(const char *path) {
+    struct bytes text = file_read(path);
+    return text.data == NULL ? NULL : parse(text, path, "save the secret there as one line of UTF-8");
 }

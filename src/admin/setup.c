@@ -61,7 +61,7 @@ bool setup_has_tls(const char *setup) {
 }
 
 const char *setup_user_password(const char *setup, const char *user) {
-    return file_read_line(formatted("%s/%s-password", setup, user));
+    return secret_read_file(formatted("%s/%s-password", setup, user));
 }
 
 const char *setup_witness_password(const char *setup, const char *host) {

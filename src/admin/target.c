@@ -9,6 +9,7 @@
 
 #include "src/admin/files.h"
 #include "src/admin/setup.h"
+#include "src/admin/secrets.h"
 #include "src/admin/terminal.h"
 
 enum { CONNECT_TIMEOUT_MS = 5000 };
@@ -150,7 +151,7 @@ const struct target *target_open(const struct invocation *invocation) {
                        ? use_socket(&target)
                        : use_url(&target, invocation_option(invocation, "--url") != NULL);
     const char *file = setting(PASSWORD_FILE);
-    if (file != NULL) target.password = file_read_line(file);
+    if (file != NULL) target.password = secret_read_file(file);
     if (file != NULL && target.password == NULL)
         misuse("correct --password-file", "%s does not exist", file);
     /* A login would replace the admin socket's permissions with those of a user. */

@@ -27,8 +27,7 @@
         "string on every node, in all shards. A cluster with any non-loopback address requires "   \
         "it or tls-cluster yes.")                                                                  \
     DIRECTIVE(RAFT_SECRET_FILE,                                                                    \
-        "A file that contains raft-secret. It is read without one trailing newline, at start-up " \
-        "and whenever it changes.") \
+        "A file that contains raft-secret. It is read at start-up and whenever it changes.")       \
     DIRECTIVE(RAFT_ROLE,                                                                           \
         "data: the node holds all keys in memory and serves clients. witness: it votes and "       \
         "stores the Raft log and a snapshot on disk, but loads no data and serves no data "        \
@@ -97,8 +96,7 @@
         "The password of the Sentinel ports. If empty, clients can look up addresses without "     \
         "authentication.")                                                                         \
     DIRECTIVE(SENTINEL_REQUIREPASS_FILE,                                                           \
-        "A file that contains sentinel-requirepass. It is read at start-up, without one trailing " \
-        "newline.")                                                                                \
+        "A file that contains sentinel-requirepass. It is read at start-up.")                      \
     DIRECTIVE(SENTINEL_ANNOUNCE_PORT,                                                              \
         "The port that is reported to Sentinel clients in place of sentinel-port, or of "          \
         "sentinel-tls-port if that is the only one. Set it behind port forwarding.")               \
@@ -195,7 +193,7 @@
         "The password with which this node logs in to the source. Set it on every node, because "  \
         "the leader connects.")                                                                    \
     DIRECTIVE(MASTERAUTH_FILE,                                                                     \
-        "A file that contains masterauth. It is read at start-up, without one trailing newline.")  \
+        "A file that contains masterauth. It is read at start-up.")                                \
     DIRECTIVE(REPLICA_PRIORITY,                                                                    \
         "With 0, this node leads only while no other can. Other values are only shown, in INFO "   \
         "and on the Sentinel ports. A Redis Sentinel reads it while the cluster has a complete "   \
@@ -250,7 +248,7 @@
     SECTION("Authentication and access control")                                                   \
     DIRECTIVE(REQUIREPASS, "The password of the default user, which clients send with AUTH.")      \
     DIRECTIVE(REQUIREPASS_FILE,                                                                    \
-        "A file that contains requirepass. It is read at start-up, without one trailing newline.") \
+        "A file that contains requirepass. It is read at start-up.")                               \
     DIRECTIVE(USER,                                                                                \
         "Defines a user, with the syntax of ACL SETUSER. An added, changed or removed line "       \
         "applies to the whole cluster when the node restarts.")                                    \

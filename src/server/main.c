@@ -71,6 +71,7 @@ static int print_help(void) {
            "                    [--keep-modules json|bloom|search|timeseries|all]\n"
            "                    [--drop-modules] [--rdb-version-check strict]\n"
            "       hamok-server --merge-dumps OUT IN...\n"
+           "       hamok-server --print-secret FILE\n"
            "       hamok-server -v or --version\n"
            "       hamok-server -h or --help\n\n"
            "Examples:\n"
@@ -251,6 +252,7 @@ static void log_directives_without_effect(const struct server *server) {
 static void log_suspect_values(const struct server *server) {
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         const struct config_row *row = &config_rows[id];
+        secret_file_warn(&server->config, id, &server->log);
         if (profiles_ignores_host(&server->config, id))
             log_line(&server->log, LOG_LEVEL_WARNING, "%s is invalid and is not announced: %s",
                      row->name, profiles_host_rule);
@@ -401,6 +403,8 @@ int main(int count, char **arguments) {
         if (strcmp(option, "-h") == 0 || strcmp(option, "--help") == 0) return print_help();
         if (strcmp(option, "--check-dump") == 0) return check_dump_main(count - 2, arguments + 2);
         if (strcmp(option, "--merge-dumps") == 0) return merge_dumps_main(count - 2, arguments + 2);
+        if (strcmp(option, "--print-secret") == 0 && count == 3)
+            return secret_file_print(arguments[2]);
     }
     if (convert_dump_is_requested(count - 1, arguments + 1))
         return convert_dump_main(count - 1, arguments + 1);

@@ -1,4 +1,5 @@
 /* startup_identity.c: see startup_identity.h. */
+#include "src/server/config/secret_files.h"
 #include "src/server/startup_identity.h"
 
 #include "src/server/cluster/cluster.h"
@@ -71,6 +72,14 @@ static bool speaks_level(const struct server *server, struct buffer *error) {
     return false;
 }
 
+static bool keeps_secrets(const struct server *server, struct buffer *error) {
+    uint32_t level = server->identity.level;
+    bool has_peers = identity_known(&server->identity).count > 1 ||
+                     CONFIG_IS_ON(&server->config, CLUSTER_ENABLED);
+    return level == 0 || level >= LEVEL_OF_SECRET_RULE ||
+           secret_files_check_upgrade(&server->config, has_peers, error);
+}
+
 /* A node without data that is told its peers was set up for Hamok, whatever else is left here. */
 static bool check_former_role(const struct server *server, struct buffer *error) {
     if (import_is_wanted(server))
@@ -127,6 +136,7 @@ bool startup_open_identity(struct server *server, struct buffer *error) {
     if (wrong != ERROR_NONE && wrong != ERROR_NOT_FOUND)
         return refuse_directory(server, wrong, error);
     if (wrong == ERROR_NONE && !speaks_level(server, error)) return false;
+    if (wrong == ERROR_NONE && !keeps_secrets(server, error)) return false;
     if (wrong == ERROR_NONE && !own_files_check_records(server->directory, error)) return false;
     last_run_open(server);
     if (wrong == ERROR_NONE && !last_run_check_instance(server, error)) return false;
@@ -163,6 +173,7 @@ bool startup_read_identity(struct server *server, struct buffer *error) {
     if (wrong != ERROR_NONE && wrong != ERROR_NOT_FOUND)
         return refuse_directory(server, wrong, error);
     if (wrong == ERROR_NONE && !speaks_level(server, error)) return false;
+    if (wrong == ERROR_NONE && !keeps_secrets(server, error)) return false;
     if (!witness_check_directory(server, error)) return false;
     if (wrong == ERROR_NONE && !(begins_anew && identity_known(&server->identity).count == 1))
         return true;

@@ -60,14 +60,14 @@ static void find_password(struct job *job, bool reads_input) {
                    job->user);
         job->path = formatted("%s/%s-password", job->target.setup, job->user);
         job->pending_path = formatted("%s.next", job->path);
-        known[PASSWORD_STORED] = file_read_line(job->path);
-        known[PASSWORD_PENDING] = file_read_line(job->pending_path);
+        known[PASSWORD_STORED] = secret_read_file(job->path);
+        known[PASSWORD_PENDING] = secret_read_file(job->pending_path);
     }
     if (reads_input ||
         (job->facts.wants_finish && known[PASSWORD_STORED] == NULL && isatty(STDIN_FILENO)))
         known[PASSWORD_GIVEN] = secret_read("the new password");
     for (enum password_source source = PASSWORD_STORED; source <= PASSWORD_GIVEN; source++) {
-        if (known[source] == NULL || known[source][0] == '\0') continue;
+        if (known[source] == NULL) continue;
         job->password = known[source];
         job->facts.source = source;
     }

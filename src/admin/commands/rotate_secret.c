@@ -36,7 +36,7 @@ static bool is_absent(const struct node *node) {
 /* Whether a node has the secret of an interrupted rotation. */
 static bool has_begun(const struct target *target, const struct view *view) {
     if (view->shards[0].reporter == NULL) return false;
-    const char *pending = file_read_line(pending_path(target, view));
+    const char *pending = secret_read_file(pending_path(target, view));
     for (size_t i = 0; pending != NULL && i < view->node_count; i++) {
         if (is_absent(&view->nodes[i])) continue;
         const char *secret = request_setting(target, &view->nodes[i], "raft-secret");
@@ -93,7 +93,7 @@ static int run(const struct invocation *invocation) {
     for (const struct node *node = view.nodes; node < end; node++)
         check_node(target, node);
 
-    const char *path = pending_path(target, &view), *secret = file_read_line(path);
+    const char *path = pending_path(target, &view), *secret = secret_read_file(path);
     if (secret == NULL || secret[0] == '\0') {
         secret = secret_generate();
         file_replace(path, bytes_of_text(formatted("%s\n", secret)));

@@ -92,6 +92,7 @@ struct config_value {
     bool is_argument;    /* the command line has it; not copied */
     bool implied;        /* `given` only as the consequence of a rename-command line */
     bool cut;            /* more was asked for (CONFIG_CUT) */
+    bool has_extra_line_end; /* a secret's file: see secret_files_check_upgrade(); not copied */
     bool overrides;      /* an earlier line had `overridden`; these two are not copied */
     int64_t overridden;
     uint8_t percent; /* maxmemory: `number` is this share of config.system_memory; 0: it is not */

@@ -1,43 +1,42 @@
 /* secret_files.c: see secret_files.h. */
 #include "src/server/config/secret_files.h"
 
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/secret_text.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 
-static struct bytes without_line_end(struct bytes text) {
-    if (text.size == 0 || text.data[text.size - 1] != '\n') return text;
-    text.size--;
-    if (text.size > 0 && text.data[text.size - 1] == '\r') text.size--;
-    return text;
-}
-
-/* Editors on Windows write one. No client would send it as part of a password. */
-static struct bytes without_byte_order_mark(struct bytes text) {
-    struct bytes mark = BYTES("\xef\xbb\xbf");
-    bool has_mark = bytes_equal(bytes_slice(text, 0, mark.size), mark);
-    return has_mark ? bytes_slice(text, mark.size, SIZE_MAX) : text;
+/* `secret` borrows from `text`. */
+static bool read_secret(const char *name, const char *path, struct buffer *text,
+                        struct bytes *secret, struct buffer *error) {
+    if (!text_file_read(path, text)) {
+        buffer_append_format(error, "can't use %s '%s': %s", name, path,
+                             file_error(path, NULL).text);
+        return false;
+    }
+    *secret = buffer_bytes(text);
+    const char *problem = secret_text_parse(secret);
+    if (problem != NULL)
+        buffer_append_format(error, "can't use %s '%s': the file %s", name, path, problem);
+    return problem == NULL;
 }
 
 bool secret_file_read(struct config *config, enum config_id id, struct buffer *error) {
     enum config_id file_id = config_secret_file(config, id);
-    const char *path = config->values[file_id].text;
-    struct buffer text = {0}, problem = {0};
-    if (!text_file_read(path, &text)) {
-        buffer_append_format(&problem, "%s", file_error(path, NULL).text);
-    } else {
-        struct bytes secret = without_line_end(without_byte_order_mark(buffer_bytes(&text)));
-        /* An empty secret would turn authentication off. */
-        if (secret.size == 0)
-            buffer_append_format(&problem, "the file is empty");
-        else if (!config_assign(config, id, CONFIG_FROM_CLIENT, &secret, 1, &problem))
-            CHECK(problem.size > 0);
+    struct buffer text = {0};
+    struct bytes secret;
+    bool is_read = read_secret(config_rows[file_id].name, config->values[file_id].text, &text,
+                               &secret, error) &&
+                   config_assign(config, id, CONFIG_FROM_CLIENT, &secret, 1, error);
+    if (is_read) {
+        size_t end = (size_t)(secret.data - text.data) + secret.size;
+        struct bytes rest = bytes_slice(buffer_bytes(&text), end, SIZE_MAX);
+        config->values[file_id].has_extra_line_end =
+            rest.size > 0 && !bytes_equal(rest, BYTES("\n")) && !bytes_equal(rest, BYTES("\r\n"));
     }
-    bool is_read = problem.size == 0;
-    if (!is_read)
-        buffer_append_format(error, "can't use %s '%s': %.*s", config_rows[file_id].name, path,
-                             (int)problem.size, problem.data);
     buffer_clear(&text);
-    buffer_clear(&problem);
     return is_read;
 }
 
@@ -47,4 +46,48 @@ bool secret_files_read(struct config *config, struct buffer *error) {
         if (has_file && !secret_file_read(config, id, error)) return false;
     }
     return true;
+}
+
+void secret_file_warn(const struct config *config, enum config_id id, const struct log *log) {
+    enum config_id file_id = config_secret_file(config, id);
+    if (file_id == CONFIG_ROW_COUNT) return;
+    const struct config_value *value = &config->values[id];
+    const char *warning = secret_text_warning(bytes_of(value->text, value->size));
+    if (warning != NULL)
+        log_line(log, LOG_LEVEL_WARNING, "Check the secret in %s: the file %s",
+                 config_rows[file_id].name, warning);
+}
+
+bool secret_files_check_upgrade(const struct config *config, bool has_peers, struct buffer *error) {
+    /* The image's entry point reads its password file itself, and names the variable here. */
+    const char *name = getenv("HAMOK_CHANGED_SECRET");
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        enum config_id file_id = config_secret_file(config, id);
+        if (file_id != CONFIG_ROW_COUNT && config->values[file_id].has_extra_line_end &&
+            (has_peers || id != CONFIG_RAFT_SECRET_ROW))
+            name = config_rows[file_id].name;
+    }
+    if (name != NULL)
+        buffer_append_format(error,
+                             "the upgrade would change the secret of %s, which has so far included "
+                             "an extra line end or a byte-order mark: on all nodes, save the file "
+                             "as plain text without an empty last line, and make sure that clients "
+                             "use the secret as it is shown (see docs/CHANGELOG.md)",
+                             name);
+    return name == NULL;
+}
+
+int secret_file_print(const char *path) {
+    struct buffer text = {0}, error = {0};
+    struct bytes secret;
+    bool is_read = read_secret("the secret in", path, &text, &secret, &error);
+    const char *warning = is_read ? secret_text_warning(secret) : NULL;
+    if (warning != NULL) fprintf(stderr, "hamok-server: warning: %s %s\n", path, warning);
+    if (is_read)
+        printf("%.*s\n", (int)secret.size, secret.data);
+    else
+        fprintf(stderr, "hamok-server: %.*s\n", (int)error.size, error.data);
+    buffer_clear(&text);
+    buffer_clear(&error);
+    return is_read && fflush(stdout) == 0 ? 0 : 1;
 }

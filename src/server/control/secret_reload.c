@@ -30,6 +30,7 @@ static void use_secret(struct server *server, const struct config *config) {
     log_line(&server->log, LOG_LEVEL_NOTICE,
              "New connections between nodes use the reloaded secret of %s",
              CONFIG_STRING(config, RAFT_SECRET_FILE));
+    secret_file_warn(config, CONFIG_RAFT_SECRET_ROW, &server->log);
 }
 
 /* A result counts when it is read twice, because the file may be half written. */

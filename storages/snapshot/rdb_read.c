@@ -962,6 +962,11 @@ static enum rdb_progress state_opcode(struct rdb_reader *reader) {
 static enum rdb_progress state_header(struct rdb_reader *reader) {
     struct rdb_source *source = &reader->loader.source;
     if (reader->input.end - reader->input.at < RDB_HEADER_SIZE) return RDB_NEED_MORE;
+    if (memcmp(reader->input.at, "VCS", 3) == 0 && source->level >= LEVEL_OF_VCS_ERROR) {
+        reader->remedy = RDB_REMEDY_SAVE_PLAIN;
+        return malformed(reader, "it begins with VCS, so Valkey 9.2 or later has compressed it "
+                                 "(rdbcompression lz4)");
+    }
     bool is_valkey = memcmp(reader->input.at, "VALKEY", 6) == 0;
     if (!is_valkey && memcmp(reader->input.at, "REDIS", 5) != 0)
         return malformed(reader, "not an RDB file: it does not begin with REDIS or VALKEY");

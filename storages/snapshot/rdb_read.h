@@ -98,6 +98,7 @@ enum rdb_remedy {
     RDB_REMEDY_RELAX_VERSION,
     RDB_REMEDY_KEEP_MODULE, /* only with `excluded_modules` */
     RDB_REMEDY_SAVE_AGAIN,  /* dropping works too, but a newer Redis can convert the value */
+    RDB_REMEDY_SAVE_PLAIN,  /* Valkey has compressed the whole file */
     /* No option helps with these two: the data must change on the source. */
     RDB_REMEDY_DELETE_KEY,
     RDB_REMEDY_AVOID_OPCODE,
@@ -108,6 +109,8 @@ enum rdb_remedy {
 #define RDB_AVOID_OPCODE_TEXT                                                                      \
     "on the source, stop using the feature that writes it, such as hash templates in Redis 8.10, " \
     "and rewrite its keys with ordinary commands. If it uses no new feature, the file is corrupt"
+#define RDB_SAVE_PLAIN_TEXT \
+    "for a plain dump, run CONFIG SET rdbcompression yes and SAVE on a Valkey that has this data"
 #define RDB_SAVE_AGAIN_TEXT                                                                        \
     "to keep time series of Redis Stack 7.2 or older, load the data into Redis 8 with its "        \
     "modules, run SAVE, and use that dump"

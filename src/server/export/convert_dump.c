@@ -124,6 +124,7 @@ static const char *const remedies[] = {
          "module, use --for redis-8 for vector sets, or add --drop-modules to leave it out"),
     [RDB_REMEDY_SAVE_AGAIN] =
         (": " RDB_SAVE_AGAIN_TEXT "; or add --drop-modules to leave them out"),
+    [RDB_REMEDY_SAVE_PLAIN] = (": " RDB_SAVE_PLAIN_TEXT),
     [RDB_REMEDY_DELETE_KEY] = (": " RDB_DELETE_KEY_TEXT),
     [RDB_REMEDY_AVOID_OPCODE] = (": " RDB_AVOID_OPCODE_TEXT),
 };

@@ -133,6 +133,7 @@ static const char *const remedies[] = {
                                 "--drop-modules",
     [RDB_REMEDY_RELAX_VERSION] = "to try it anyway, set rdb-version-check relaxed",
     [RDB_REMEDY_SAVE_AGAIN] = RDB_SAVE_AGAIN_TEXT,
+    [RDB_REMEDY_SAVE_PLAIN] = RDB_SAVE_PLAIN_TEXT,
     [RDB_REMEDY_DELETE_KEY] = RDB_DELETE_KEY_TEXT,
     [RDB_REMEDY_AVOID_OPCODE] = RDB_AVOID_OPCODE_TEXT,
 };

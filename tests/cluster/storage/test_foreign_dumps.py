@@ -11,6 +11,7 @@ import threading
 import pytest
 
 from harness import build, module_values as values, nodes, scope
+from harness.admin import Admin
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.rdb import file_as_version, with_checksum
@@ -43,7 +44,9 @@ WITH_DATA = rdb(EMPTY_RECORDS, INDEX, b"\xfe\x02", JSON_KEY, b"\xfe\x00", PLAIN_
 NEWER = rdb(PLAIN_KEY, magic=b"REDIS0016")
 UNKNOWN = [(rdb(PLAIN_KEY, b"\x1e\x04user\x00", magic=b"REDIS0015"),
             'key "user": a key of unknown type 30: on the source, delete'),
-           (rdb(b"\xf0", PLAIN_KEY, magic=b"REDIS0016"), "unknown opcode 240: on the source, stop using")]
+           (rdb(b"\xf0", PLAIN_KEY, magic=b"REDIS0016"), "unknown opcode 240: on the source, stop using"),
+           (b"VCS\x01\x01\x00\x01\x04\x22\x4d\x18" + bytes(40),
+            "VCS, so Valkey 9.2 or later has compressed it (rdbcompression lz4): for a plain")]
 
 
 def as_dump(data):
@@ -77,6 +80,7 @@ def expect_refusal(files, texts, *arguments):
     with started(files, *arguments) as node:
         status = node.process.wait(nodes.READY_SECONDS)
         check(status == 1 and all(text in node.log() for text in [*texts, PAGE]), f"{texts}: {node.log()}")
+        check("start empty" not in node.log(), node.log())
 
 
 @pytest.mark.smoke
@@ -92,7 +96,7 @@ def test_imports(form):
         check(WARNING in node.log(), node.log())
 
 
-@pytest.mark.parametrize(("data", "text"), UNKNOWN, ids=["type", "opcode"])
+@pytest.mark.parametrize(("data", "text"), UNKNOWN, ids=["type", "opcode", "compressed"])
 def test_unknown_data(data, text):
     for form in as_dump, as_aof:
         expect_refusal(form(data), [text])
@@ -108,6 +112,22 @@ def test_unknown_data(data, text):
         client = Connection(node)
         reply = client.do("RAFT", "RESTORE", "DATA", client.do("RAFT", "RESTORE", "BEGIN", len(data)), 0, data)
         check(text in reply, reply)
+
+
+def test_compressed_dump_in_tools(directory):
+    data, text = UNKNOWN[-1]
+    path = directory / "dump.rdb"
+    path.write_bytes(data)
+    merged = subprocess.run([build.SERVER, "--merge-dumps", directory / "out", path], capture_output=True, check=False)
+    check(merged.returncode == 1 and text in merged.stderr.decode(), merged)
+    with started({}) as node:
+        nodes.await_ok(node, "SET key value")
+        restored = Admin.of([node]).run("restore", path, "--yes")
+        check(restored.returncode == 1 and text in restored.stderr, restored)
+        node.kill()
+        path.rename(pathlib.Path(node.directory, "restore.rdb"))
+        node.start()
+        check(node.process.wait(nodes.READY_SECONDS) == 1 and text in node.log(), node.log())
 
 
 def test_payloads():

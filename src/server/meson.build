@@ -47,6 +47,7 @@ handshake = declare_dependency(link_with: handshake_lib, include_directories: ro
 # The start-up state machine: pure as well.
 startup_sources = files(
   'config/claim_directives.c',
+  'config/hidden_text.c',
   'config/log_arguments.c',
   'config/user_lines.c',
   'startup/configured.c',

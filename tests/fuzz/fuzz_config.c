@@ -2,7 +2,25 @@
  * CONFIG REWRITE, and what was written back reads as the same directives. */
 #include <stdlib.h>
 
+#include "base/secret_text.h"
+#include "src/server/config/hidden_text.h"
 #include "src/server/config/config_lines.h"
+
+static void check_hidden_text(struct bytes text) {
+    struct hidden_text_file file = hidden_text_begin(text, text.size % 2 == 0);
+    for (struct bytes line; config_next_line(&text, &line);) {
+        struct buffer error = {0};
+        size_t at = hidden_text_find(file, line, &error);
+        CHECK(at <= line.size && (at < line.size) == (error.size > 0));
+        buffer_clear(&error);
+    }
+}
+
+static void check_secret(struct bytes text) {
+    if (secret_text_parse(&text) != NULL) return;
+    CHECK(text.size > 0 && memchr(text.data, '\0', text.size) == NULL);
+    if (secret_text_warning(text) == NULL) CHECK(!byte_is_space(text.data[text.size - 1]));
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -68,6 +86,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     buffer_append(&file, data, size);
     bool is_text = config_begin_text(&file, &text);
     check_quoting(text);
+    check_hidden_text(text);
+    check_secret(buffer_bytes(&file));
     config_init(&config);
     if (is_text && read_lines(&config, text)) {
         check_values(&config);

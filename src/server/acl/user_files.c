@@ -1,22 +1,24 @@
 /* user_files.c: see user_files.h. */
 #include "src/server/acl/user_files.h"
 
-#include <errno.h>
+#include <ctype.h>
 
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/server/config/config_text.h"
+#include "src/server/config/hidden_text.h"
 #include "src/server/config/log_arguments.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 #include "storages/core/acl/users.h"
 
-/* Words are parted by one space each, and there are no quotes. A line that starts with "#" is a
+/* Words are separated by white space, and there are no quotes. A line that starts with "#" is a
  * comment. */
 
 struct reading {
     const char *name;
     uint32_t line;
+    struct hidden_text_file file;
     const struct user_rules *by;
     struct log_arguments *arguments;
     struct buffer *errors;
@@ -27,44 +29,41 @@ static struct bytes name_of(const void *entry) {
     return buffer_bytes(entry);
 }
 
-static bool is_one_of(const char *bytes, char byte) {
-    return byte != '\0' && strchr(bytes, byte) != NULL;
-}
-
-static struct bytes trimmed(struct bytes text, const char *bytes) {
-    while (text.size > 0 && is_one_of(bytes, text.data[0]))
-        text = bytes_slice(text, 1, SIZE_MAX);
-    while (text.size > 0 && is_one_of(bytes, text.data[text.size - 1]))
-        text.size--;
-    return text;
-}
-
-/* What stands before the next such byte, or all; false: there is nothing left. */
-static bool take_until(struct bytes *rest, char byte, struct bytes *part) {
-    if (rest->size == 0) return false;
-    const char *end = memchr(rest->data, byte, rest->size);
-    size_t size = end == NULL ? rest->size : (size_t)(end - rest->data);
-    *part = bytes_slice(*rest, 0, size);
-    *rest = bytes_slice(*rest, end == NULL ? size : size + 1, SIZE_MAX);
-    return true;
-}
-
+/* Leaves `rest` at the white space after the word. */
 static bool take_word(struct bytes *rest, struct bytes *word) {
-    return take_until(rest, ' ', word);
+    while (rest->size > 0 && byte_is_space(rest->data[0]))
+        *rest = bytes_slice(*rest, 1, SIZE_MAX);
+    size_t size = 0;
+    while (size < rest->size && !byte_is_space(rest->data[size]))
+        size++;
+    *word = bytes_slice(*rest, 0, size);
+    *rest = bytes_slice(*rest, size, SIZE_MAX);
+    return size > 0;
 }
 
-static bool closes(struct bytes word) {
-    return word.size > 0 && word.data[word.size - 1] == ')';
-}
-
-/* What begins with a parenthesis goes up to the word that ends with one; false: there is none. */
+/* Extends a word that opens a selector to the word that closes it; false: there is none. A
+ * parenthesis before a tab closes it only if no later one does, because ACL SAVE writes a pattern
+ * that ends with a parenthesis like that. */
 static bool take_rule(struct bytes *rest, struct bytes *rule) {
-    struct bytes word = *rule;
-    if (word.size == 0 || word.data[0] != '(') return true;
-    while (!closes(word))
-        if (!take_word(rest, &word)) return false;
-    rule->size = (size_t)(word.data + word.size - rule->data);
-    return true;
+    if (rule->data[0] != '(') return true;
+    struct bytes word = *rule, ahead = *rest;
+    bool is_closed = false;
+    do {
+        if (word.data[word.size - 1] != ')') continue;
+        is_closed = true;
+        rule->size = (size_t)(ahead.data - rule->data);
+        *rest = ahead;
+        if (ahead.size == 0 || ahead.data[0] == ' ') break;
+    } while (take_word(&ahead, &word) && !(is_closed && strchr("(#", word.data[0]) != NULL));
+    return is_closed;
+}
+
+/* Reading it as a comment would silently drop the rules after a mistyped hash. */
+static bool begins_comment(struct bytes word) {
+    size_t end = 1;
+    while (end < word.size && isxdigit((unsigned char)word.data[end]))
+        end++;
+    return word.data[0] == '#' && (word.size == 1 || (end < word.size && word.size < PASSWORD_SIZE));
 }
 
 static void complain(struct reading *reading, struct bytes rule, const char *wrong,
@@ -85,13 +84,17 @@ static void read_rules(struct reading *reading, struct bytes rest, struct buffer
     user_init(&user, reading->by);
     while (take_word(&rest, &rule)) {
         bool is_unknown;
+        if (begins_comment(rule)) {
+            complain(reading, rule, "A comment must be on a line of its own: move the text from '#' on", false);
+            break;
+        }
         if (!take_rule(&rest, &rule)) {
             complain(reading, rule, "Unmatched parenthesis in selector definition", false);
             break;
         }
         size_t at = line->size + 1;
         buffer_append_byte(line, ' ');
-        password_hide(trimmed(rule, "\t\r\n"), line);
+        password_hide(rule, line);
         rule = bytes_slice(buffer_bytes(line), at, SIZE_MAX);
         const char *wrong = user_add_rule(&user, reading->by, rule, &is_unknown);
         if (wrong != NULL && (is_unknown || !is_told)) complain(reading, rule, wrong, is_unknown);
@@ -119,10 +122,32 @@ static bool take_name(struct reading *reading, struct bytes name) {
     return true;
 }
 
+/* A saved user whose name is empty has two spaces before its state. */
+static bool split_name(struct bytes *rest, struct bytes *name) {
+    struct bytes before = *rest;
+    if (!take_word(rest, name)) return false;
+    bool is_state = bytes_equal(*name, BYTES("on")) || bytes_equal(*name, BYTES("off"));
+    if (is_state && name->data == before.data + 2) {
+        *rest = before;
+        name->size = 0;
+    }
+    return true;
+}
+
+static bool has_hidden_text(struct reading *reading, struct bytes text) {
+    struct buffer cause = {0};
+    bool is_found = hidden_text_find(reading->file, text, &cause) < text.size;
+    if (is_found)
+        buffer_append_format(reading->errors, "%s:%u: %.*s. ", reading->name, reading->line,
+                             (int)cause.size, cause.data);
+    buffer_clear(&cause);
+    return is_found;
+}
+
 static void read_line(struct reading *reading, struct bytes text) {
     struct bytes word, name;
-    if (text.size == 0 || text.data[0] == '#') return;
-    if (!take_word(&text, &word) || !bytes_equal(word, BYTES("user")) || !take_word(&text, &name)) {
+    if (text.size == 0 || has_hidden_text(reading, text) || text.data[0] == '#') return;
+    if (!take_word(&text, &word) || !bytes_equal(word, BYTES("user")) || !split_name(&text, &name)) {
         buffer_append_format(reading->errors,
                              "%s:%u should start with user keyword followed by the username. ",
                              reading->name, reading->line);
@@ -140,13 +165,14 @@ static bool read_text(const char *name, struct bytes text, const struct user_rul
                       struct log_arguments *arguments, bool *implies_default,
                       struct buffer *errors) {
     struct reading reading = {.name = name,
+                              .file = hidden_text_begin(text, false),
                               .by = by,
                               .arguments = arguments,
                               .errors = errors,
                               .users = table_create(name_of, 0)};
-    for (struct bytes line; take_until(&text, '\n', &line);) {
+    for (struct bytes line; config_next_line(&text, &line);) {
         reading.line++;
-        read_line(&reading, trimmed(line, " \t\r\n"));
+        read_line(&reading, line);
     }
     *implies_default = table_get(reading.users, BYTES("default")) == NULL;
     if (*implies_default) log_arguments_add(arguments, BYTES("default on nopass ~* &* +@all"));

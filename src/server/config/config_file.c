@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "src/server/config/config_lines.h"
+#include "src/server/config/hidden_text.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 
@@ -143,9 +144,15 @@ static bool read_text(struct config *config, const struct config_validator *vali
     struct config_words words = {0};
     struct bytes line;
     bool done = true;
+    struct hidden_text_file file = hidden_text_begin(text, true);
     config_change_file(config);
     while (done && config_next_line(&text, &line)) {
         if (place->depth > 0) place->line++;
+        size_t hidden = hidden_text_find(file, line, error);
+        if (hidden < line.size) {
+            done = fail_at(place, as_shown(bytes_slice(line, 0, hidden)), error);
+            break;
+        }
         switch (config_read_line(config, line, &words, error)) {
         case CONFIG_LINE_NOTHING:
             break;

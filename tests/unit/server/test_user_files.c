@@ -12,6 +12,12 @@
 #define END                                                                                        \
     "WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
 #define OPEN "default on nopass ~* &* +@all\n"
+#define SECRET "#2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b"
+#define HASH_SECRET "#be657c0527e122bf93bc735999cd7e0d66bd79b63c0db52be26981c7bbb91e92"
+#define NBSP "\xc2\xa0"
+#define COMMENT "u.acl:1: A comment must be on a line of its own: move the text from '#' on. " END
+#define INVISIBLE(byte) \
+    "u.acl:1: byte " #byte " is a no-break space or another invisible character: retype the line, or use ACL SETUSER and ACL SAVE for a rule that needs it. " END
 
 static const struct {
     const char *text, *lines, *errors;
@@ -31,9 +37,29 @@ static const struct {
     {"user b on\nuser b off\n  \n#comment\nuser c on \"~a b\" '(+get ~a)' &x\n", NULL,
      "WARNING: Duplicate user 'b' found on line 2. u.acl:5: Syntax error. " END},
     {"# user a on\n  #\nuser b on\n", "b on\n" OPEN, ""},
-    {"user b on (+get ~a) &x\t+@al\n", NULL, "u.acl:1: Syntax error. " END},
-    {"user  b  on\n", NULL, "u.acl:1: Syntax error. " END},
-    {"user b\tc on >p\n", NULL, "'u.acl:1: username 'b\tc' contains invalid characters. " END},
+    {"user b on (+get ~a) &x\t+@al\n", NULL,
+     "u.acl:1: Error in applying operation '+@al': Unknown command or category name in ACL. " END},
+    {"user  b  on\n", "b on\n" OPEN, ""},
+    {"user\tdefault\t\ton\t>secret\t~*\r\n", "default on " SECRET " ~*\n", ""},
+    {"user b (+get\t~a)\t(+set ~b)\t+del\n", "b (+get\t~a) (+set ~b) +del\n" OPEN, ""},
+    {"user b (~a)\t+get) +del\n", "b (~a)\t+get) +del\n" OPEN, ""}, /* as ACL SAVE writes "~a)" */
+    {"user  on -@all\n", " on -@all\n" OPEN, ""},                    /* the empty name */
+    {"user default off # no logins (yet)\n", NULL, COMMENT},
+    {"user b (+get)\t#comment (x)\n", NULL, COMMENT},
+    {"user b >#secret ~#a\n", "b " HASH_SECRET " ~#a\n" OPEN, ""},
+    {"user default" NBSP "off\n", NULL, INVISIBLE(13)},
+    {"user default\xa0off\n", NULL, INVISIBLE(13)},
+    {"user default\xe2\x80\x8b off\n", NULL, INVISIBLE(13)},
+    {"user " NBSP "default off resetchannels -@all\n", NULL, INVISIBLE(6)},
+    {"user default on >secret" NBSP "~* &* +@all\n", NULL, INVISIBLE(24)},
+    {"user default on nopass ~a" NBSP "&* +@all\n", NULL, INVISIBLE(26)},
+    {"# a" NBSP "b\nuser l\xc3\xa0 ~\xd9\x87\xe2\x80\x8c\xd9\x87\n",
+     "l\xc3\xa0 ~\xd9\x87\xe2\x80\x8c\xd9\x87\n" OPEN, ""},
+    {"user a" NBSP "b on ~c" NBSP " &* -@all\nuser default off\n",
+     "a" NBSP "b on ~c" NBSP " &* -@all\ndefault off\n", ""}, /* as ACL SAVE writes it */
+    {"# locked\ruser default off\n", NULL,
+     "u.acl:1: a carriage return without a line feed is not a line end: save the file with one "
+     "kind of line ends. " END},
     {"user b on (+foo ~a) +goo (xx ~a)\n", NULL,
      "u.acl:1: Error in applying operation '(+foo ~a)': Unknown command or category name in ACL. "
      "u.acl:1: Error in applying operation '+goo': Unknown command or category name in ACL. "

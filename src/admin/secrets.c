@@ -49,5 +49,6 @@ const char *secret_read(const char *name) {
 
 const char *secret_read_file(const char *path) {
     struct bytes text = file_read(path);
-    return text.data == NULL ? NULL : parse(text, path, "save the secret there as one line of UTF-8");
+    return text.data == NULL ? NULL
+                             : parse(text, path, "save the secret there as one line of UTF-8");
 }

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "src/admin/files.h"
-#include "src/admin/setup.h"
 #include "src/admin/secrets.h"
+#include "src/admin/setup.h"
 #include "src/admin/terminal.h"
 
 enum { CONNECT_TIMEOUT_MS = 5000 };

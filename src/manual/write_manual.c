@@ -181,8 +181,7 @@ static bool write_server_page(const char *path) {
              "Turn the stopped node in --dir, the survivor of a lost quorum, into a new cluster of "
              "one node. Acknowledged writes may be lost. It changes nothing unless --confirm names "
              "the last index, which it prints.");
-    put_item("--print-secret FILE",
-             "Print the secret in FILE, as requirepass-file would read it.");
+    put_item("--print-secret FILE", "Print the secret in FILE, as requirepass-file would read it.");
     put_item(
         "--check-dump FILE",
         "Verify the RDB file FILE without keeping its keys. Print their number, an estimate of "

@@ -6,6 +6,7 @@ config_sources = files(
   'config/module_lines.c',
   'config/config_text.c',
   'config/config_record.c',
+  'config/hidden_text.c',
   'config/time_text.c',
 )
 if units
@@ -47,7 +48,6 @@ handshake = declare_dependency(link_with: handshake_lib, include_directories: ro
 # The start-up state machine: pure as well.
 startup_sources = files(
   'config/claim_directives.c',
-  'config/hidden_text.c',
   'config/log_arguments.c',
   'config/user_lines.c',
   'startup/configured.c',

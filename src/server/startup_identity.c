@@ -1,6 +1,6 @@
 /* startup_identity.c: see startup_identity.h. */
-#include "src/server/config/secret_files.h"
 #include "src/server/startup_identity.h"
+#include "src/server/config/secret_files.h"
 
 #include "src/server/cluster/cluster.h"
 #include "src/server/control/witness.h"

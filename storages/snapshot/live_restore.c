@@ -47,7 +47,7 @@ static void reject_file(struct storages *storages) {
     static const char *const remedies[] = {
         [RDB_REMEDY_RELAX_VERSION] = "to try it anyway, set rdb-version-check relaxed",
         [RDB_REMEDY_SAVE_PLAIN] = RDB_SAVE_PLAIN_TEXT,
-    [RDB_REMEDY_DELETE_KEY] = RDB_DELETE_KEY_TEXT,
+        [RDB_REMEDY_DELETE_KEY] = RDB_DELETE_KEY_TEXT,
         [RDB_REMEDY_AVOID_OPCODE] = RDB_AVOID_OPCODE_TEXT,
     };
     const char *remedy = remedies[rdb_reader_remedy(storages->source_reader)];

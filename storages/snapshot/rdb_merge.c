@@ -181,7 +181,9 @@ bool rdb_merger_feed(struct rdb_merger *merger, struct bytes bytes, struct buffe
     }
     struct rdb_reader *reader = merger->reader;
     if ((bytes.size > 0 ? rdb_reader_feed(reader, bytes) : rdb_reader_end(reader)) != ERROR_NONE)
-        (void)fail(merger, "%s%s", rdb_reader_error(reader), rdb_reader_remedy(reader) == RDB_REMEDY_SAVE_PLAIN ? ": " RDB_SAVE_PLAIN_TEXT : "");
+        (void)fail(merger, "%s%s", rdb_reader_error(reader),
+                   rdb_reader_remedy(reader) == RDB_REMEDY_SAVE_PLAIN ? ": " RDB_SAVE_PLAIN_TEXT
+                                                                      : "");
     else if (bytes.size == 0)
         (void)take_head(merger); /* The file may have no key. */
     rdb_end_piece(merger->output);

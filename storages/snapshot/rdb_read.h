@@ -109,7 +109,7 @@ enum rdb_remedy {
 #define RDB_AVOID_OPCODE_TEXT                                                                      \
     "on the source, stop using the feature that writes it, such as hash templates in Redis 8.10, " \
     "and rewrite its keys with ordinary commands. If it uses no new feature, the file is corrupt"
-#define RDB_SAVE_PLAIN_TEXT \
+#define RDB_SAVE_PLAIN_TEXT                                                                        \
     "for a plain dump, run CONFIG SET rdbcompression yes and SAVE on a Valkey that has this data"
 #define RDB_SAVE_AGAIN_TEXT                                                                        \
     "to keep time series of Redis Stack 7.2 or older, load the data into Redis 8 with its "        \

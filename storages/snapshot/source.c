@@ -156,7 +156,8 @@ static const char *const remedies[] = {
                                  "REPLICAOF (see docs/start/migrate-from-redis.md)",
     [RDB_REMEDY_SAVE_AGAIN] = ": to keep time series of Redis Stack 7.2 or older, upgrade the "
                               "source to Redis 8 (see docs/start/migrate-from-redis.md)",
-    [RDB_REMEDY_SAVE_PLAIN] = ": for a plain one, run CONFIG SET rdbcompression yes on the source, and repeat REPLICAOF",
+    [RDB_REMEDY_SAVE_PLAIN] =
+        ": for a plain one, run CONFIG SET rdbcompression yes on the source, and repeat REPLICAOF",
     [RDB_REMEDY_DELETE_KEY] = (": " RDB_DELETE_KEY_TEXT ". To continue, repeat REPLICAOF"),
     [RDB_REMEDY_AVOID_OPCODE] = (": " RDB_AVOID_OPCODE_TEXT ". To continue, repeat REPLICAOF"),
 };

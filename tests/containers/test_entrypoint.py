@@ -21,6 +21,7 @@ pytestmark = pytest.mark.no_sanitizers
 
 ENTRYPOINT = ROOT / "scripts/container/docker-entrypoint.sh"
 HEALTHCHECK = ROOT / "scripts/container/hamok-healthcheck"
+SERVER_PATH = f"{os.path.dirname(build.SERVER)}:{os.environ['PATH']}"
 AWKWARD_PASSWORD = 'a "b" \\n #c\'\nport 1\r$HOME é'
 # As root, the entry point would change the owner of this machine's /data.
 NOT_ROOT = {"user": 65534, "group": 65534, "extra_groups": []} if os.geteuid() == 0 else {}
@@ -136,8 +137,8 @@ def test_commands(directory):
     output, status = output_of(directory, [], REDIS_PASSWORD="secret", REDIS_PASSWORD_FILE="file")
     check(status == 1 and "both set" in output and "secret" not in output, f"two passwords: {output}")
     for path, error in (("/dev/null", "empty file"), (str(directory / "missing"), "can't read")):
-        output, status = output_of(directory, [], REDIS_PASSWORD_FILE=path)
-        check(status == 1 and error in output, f"the password file {path}: {output}")
+        output, status = output_of(directory, [], REDIS_ARGS_FILE=path)
+        check(status == 1 and error in output, f"the file {path}: {output}")
     output, status = output_of(directory, ["sh", "-c", "exec redis-server"], REDIS_ARGS="--requirepass a")
     check(status == 1 and "REDIS_ARGS" in output, f"a shell command would drop the password: {output}")
     show = ["sh", "-c", 'echo "$HAMOK_DEFAULTS"']
@@ -256,7 +257,7 @@ def server(*arguments, context=None, **environment):
     port = int(environment.get("REDIS_PORT_NUMBER") or nodes.free_port([]))
     directory, log_path = scope.directory(), os.path.join(scope.directory(), "server.log")
     environment = {"HAMOK_HTTP_PORT": "0", "SKIP_DROP_PRIVS": "1", "REDIS_PORT_NUMBER": port,
-                   "REDIS_ALLOW_REMOTE_CONNECTIONS": "no", "PATH": os.environ["PATH"], **environment}
+                   "REDIS_ALLOW_REMOTE_CONNECTIONS": "no", "PATH": SERVER_PATH, **environment}
     show_on_failure(log_path)
     with open(log_path, "wb") as log:
         process = subprocess.Popen([ENTRYPOINT, build.SERVER, *map(str, arguments)], cwd=directory,
@@ -293,7 +294,7 @@ def test_defaults(directory):
         # The next server has another port and directory.
         configuration.write_text(re.sub(r"(?m)^(port|dir) .*", "", configuration.read_text()))
 
-    (directory / "password").write_text("from a file\n")
+    (directory / "password").write_bytes("\ufefffrom a file\r\n\r\n".encode())
     with server(REDIS_PASSWORD_FILE=str(directory / "password")) as connection:
         expect(authenticate(connection, "from a file"), "+OK", "REDIS_PASSWORD_FILE")
     with server("--requirepass", "argument", REDIS_PASSWORD_FILE=str(directory / "password")) as connection:
@@ -322,6 +323,27 @@ def test_passwords_and_users(directory):
             expect(authenticate(connection, "sesame"), "+OK", name)
             shown = pathlib.Path(f"/proc/{connection.info('process_id')}/cmdline").read_text()
             check("sesame" not in shown, f"ps does not show the password of {name}")
+
+
+def test_password_file_in_an_upgrade(directory):
+    """Only a node from before 0.25 whose password would change is refused."""
+    def start_with(text, *arguments):
+        (directory / "password").write_bytes(text)
+        done = subprocess.run([ENTRYPOINT, build.SERVER, "--dir", data, "--check-config", *arguments], cwd=directory,
+                              env={"PATH": SERVER_PATH, "SKIP_DROP_PRIVS": "1", "HAMOK_HTTP_PORT": "0",
+                                   "REDIS_PASSWORD_FILE": str(directory / "password")},
+                              capture_output=True, text=True, check=False)
+        return done.stderr if done.returncode != 0 else "valid"
+
+    data, changed = scope.directory(), "would change the secret of REDIS_PASSWORD_FILE"
+    expect(start_with(b"\xef\xbb\xbfGate7\r\n"), "valid", "a new node")
+    check("UTF-16" in start_with("Gate7".encode("utf-16")), "UTF-16")
+    with server("--dir", data, "--raft-peer-protocol", 24) as connection:
+        await_fact(lambda: connection.do("SET", "key", "value") == "+OK", "the server has loaded")
+    check(all(changed in start_with(text) for text in (b"\xef\xbb\xbfGate7", b"Gate7\r\n")), "another password")
+    expect([start_with(b"Gate7\n\n"), start_with(b"Gate7\r\n", "--requirepass", "a")], ["valid"] * 2, "the same one")
+    pathlib.Path(data, "variables-without-quotes").touch()
+    expect(start_with(b"Gate7\r\n"), "valid", "the carriage return was dropped before")
 
 
 def test_quoted_password_at_restarts():

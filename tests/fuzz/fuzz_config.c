@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "base/secret_text.h"
-#include "src/server/config/hidden_text.h"
 #include "src/server/config/config_lines.h"
+#include "src/server/config/hidden_text.h"
 
 static void check_hidden_text(struct bytes text) {
     struct hidden_text_file file = hidden_text_begin(text, text.size % 2 == 0);

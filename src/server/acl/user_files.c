@@ -63,7 +63,8 @@ static bool begins_comment(struct bytes word) {
     size_t end = 1;
     while (end < word.size && isxdigit((unsigned char)word.data[end]))
         end++;
-    return word.data[0] == '#' && (word.size == 1 || (end < word.size && word.size < PASSWORD_SIZE));
+    return word.data[0] == '#' &&
+           (word.size == 1 || (end < word.size && word.size < PASSWORD_SIZE));
 }
 
 static void complain(struct reading *reading, struct bytes rule, const char *wrong,
@@ -85,7 +86,8 @@ static void read_rules(struct reading *reading, struct bytes rest, struct buffer
     while (take_word(&rest, &rule)) {
         bool is_unknown;
         if (begins_comment(rule)) {
-            complain(reading, rule, "A comment must be on a line of its own: move the text from '#' on", false);
+            complain(reading, rule,
+                     "A comment must be on a line of its own: move the text from '#' on", false);
             break;
         }
         if (!take_rule(&rest, &rule)) {
@@ -147,7 +149,8 @@ static bool has_hidden_text(struct reading *reading, struct bytes text) {
 static void read_line(struct reading *reading, struct bytes text) {
     struct bytes word, name;
     if (text.size == 0 || has_hidden_text(reading, text) || text.data[0] == '#') return;
-    if (!take_word(&text, &word) || !bytes_equal(word, BYTES("user")) || !split_name(&text, &name)) {
+    if (!take_word(&text, &word) || !bytes_equal(word, BYTES("user")) ||
+        !split_name(&text, &name)) {
         buffer_append_format(reading->errors,
                              "%s:%u should start with user keyword followed by the username. ",
                              reading->name, reading->line);

@@ -87,13 +87,13 @@ struct config_value {
     int64_t number;
     char *text; /* TEXT and LIST; owned */
     size_t size;
-    bool given;          /* by a file or an argument, not only by default */
-    bool is_from_client; /* CONFIG SET has assigned it */
-    bool is_argument;    /* the command line has it; not copied */
-    bool implied;        /* `given` only as the consequence of a rename-command line */
-    bool cut;            /* more was asked for (CONFIG_CUT) */
+    bool given;              /* by a file or an argument, not only by default */
+    bool is_from_client;     /* CONFIG SET has assigned it */
+    bool is_argument;        /* the command line has it; not copied */
+    bool implied;            /* `given` only as the consequence of a rename-command line */
+    bool cut;                /* more was asked for (CONFIG_CUT) */
     bool has_extra_line_end; /* a secret's file: see secret_files_check_upgrade(); not copied */
-    bool overrides;      /* an earlier line had `overridden`; these two are not copied */
+    bool overrides;          /* an earlier line had `overridden`; these two are not copied */
     int64_t overridden;
     uint8_t percent; /* maxmemory: `number` is this share of config.system_memory; 0: it is not */
 };

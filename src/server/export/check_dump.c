@@ -70,7 +70,7 @@ static bool verify_file(const struct dump_check *check) {
         [RDB_REMEDY_KEEP_MODULE] = "",
         [RDB_REMEDY_SAVE_AGAIN] = (": " RDB_SAVE_AGAIN_TEXT),
         [RDB_REMEDY_SAVE_PLAIN] = (": " RDB_SAVE_PLAIN_TEXT),
-    [RDB_REMEDY_DELETE_KEY] = (": " RDB_DELETE_KEY_TEXT),
+        [RDB_REMEDY_DELETE_KEY] = (": " RDB_DELETE_KEY_TEXT),
         [RDB_REMEDY_AVOID_OPCODE] = (": " RDB_AVOID_OPCODE_TEXT),
     };
     if (!feed_file(check)) {

@@ -98,7 +98,7 @@ def test_secret_files(root):
         check(client.ask("GET key").startswith("-NOAUTH"), "the password is required")
         expect(client.do("AUTH", "hidden password"), "+OK", "AUTH")
         expect(client.ask("CONFIG GET raft-secret")[1], "hidden-secret", "CRLF is cut")
-        expect(client.ask("CONFIG GET masterauth")[1], "hidden-masterauth\n", "one newline is cut")
+        expect(client.ask("CONFIG GET masterauth")[1], "hidden-masterauth", "an empty line is cut")
         expect(client.ask("CONFIG GET sentinel-requirepass")[1], "hidden-sentinel", "no newline")
         expect(client.ask("CONFIG REWRITE"), "+OK", "CONFIG REWRITE")
         text = pathlib.Path(config).read_text(encoding="utf-8")
@@ -142,7 +142,7 @@ def test_check_config(root):
             (["--logfile", f"{empty}/a/log"], "can't open the log file"),
             (["--requirepass-file", "missing"], "requirepass-file 'missing': No such file"),
             (["--raft-secret-file", write(root, "blank", "\n")], "the file is empty"),
-            (["--raft-secret-file", write(root, "binary", "a\0b")], "zero byte"),
+            (["--raft-secret-file", write(root, "binary", "a\0b")], "NUL byte"),
             (["--aclfile", write(root, "acl", "user a +nosuch\n")], "ACL errors"),
             (["--rename-command", "nosuch", "x"], "nosuch"),
             (["--tls-port", "1", "--tls-cert-file", "missing", "--tls-key-file", "missing",

@@ -16,8 +16,9 @@
 #define HASH_SECRET "#be657c0527e122bf93bc735999cd7e0d66bd79b63c0db52be26981c7bbb91e92"
 #define NBSP "\xc2\xa0"
 #define COMMENT "u.acl:1: A comment must be on a line of its own: move the text from '#' on. " END
-#define INVISIBLE(byte) \
-    "u.acl:1: byte " #byte " is a no-break space or another invisible character: retype the line, or use ACL SETUSER and ACL SAVE for a rule that needs it. " END
+#define INVISIBLE(byte)                                                                            \
+    "u.acl:1: byte " #byte " is a no-break space or another invisible character: retype the "      \
+    "line, or use ACL SETUSER and ACL SAVE for a rule that needs it. " END
 
 static const struct {
     const char *text, *lines, *errors;
@@ -43,7 +44,7 @@ static const struct {
     {"user\tdefault\t\ton\t>secret\t~*\r\n", "default on " SECRET " ~*\n", ""},
     {"user b (+get\t~a)\t(+set ~b)\t+del\n", "b (+get\t~a) (+set ~b) +del\n" OPEN, ""},
     {"user b (~a)\t+get) +del\n", "b (~a)\t+get) +del\n" OPEN, ""}, /* as ACL SAVE writes "~a)" */
-    {"user  on -@all\n", " on -@all\n" OPEN, ""},                    /* the empty name */
+    {"user  on -@all\n", " on -@all\n" OPEN, ""},                   /* the empty name */
     {"user default off # no logins (yet)\n", NULL, COMMENT},
     {"user b (+get)\t#comment (x)\n", NULL, COMMENT},
     {"user b >#secret ~#a\n", "b " HASH_SECRET " ~#a\n" OPEN, ""},

@@ -657,7 +657,7 @@ static void save_kills(const struct storages *storages, struct part_writer *writ
 }
 
 static bool load_kills(struct storages *storages, struct aux_field field) {
-    return user_kills_merge(&storages->users, field.value);
+    return user_kills_merge(&storages->users, LEVEL_NEWEST, field.value);
 }
 
 static uint64_t digest_kills(const struct storages *storages, uint64_t digest) {

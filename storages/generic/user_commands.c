@@ -244,7 +244,7 @@ static void run_kill(struct command_call *call) {
         return;
     }
     struct user_kill kill = {wall_ms, (uint64_t)caller};
-    if (user_kills_add(&storages->users, call->args[2], kill)) {
+    if (user_kills_add(&storages->users, storages_level(storages), call->args[2], kill)) {
         storages_mix_digest(storages, (uint64_t)wall_ms);
         outbox_note(&storages->outbox, LETTER_USERS, call->args[2], 0, 0);
     }

@@ -132,7 +132,7 @@ static struct bytes find_extra(struct bytes content, struct bytes prefix) {
 /* Requires the users. */
 static void adopt_kills(struct storages *storages, struct bytes kills) {
     if (storages_level(storages) < LEVEL_OF_USER_KILLS || kills.size == 0) return;
-    (void)user_kills_merge(&storages->users, kills);
+    (void)user_kills_merge(&storages->users, storages_level(storages), kills);
     storages_mix_digest(storages, hash_bytes(kills, 0));
     outbox_note(&storages->outbox, LETTER_USERS, BYTES(""), 0, 0);
 }

@@ -32,6 +32,7 @@ static const struct {
 struct job {
     struct target target;
     struct view view;
+    const char *absent; /* the names of the nodes that were taken out of the view, or NULL */
     const char *user, *password;
     const char *path, *pending_path; /* NULL without a set-up */
     struct password_facts facts;
@@ -181,6 +182,43 @@ static void hand_over(struct job *job, bool generates) {
     if (ferror(stdout)) fail("repeat the command", "cannot print the new password");
 }
 
+/* Removing a leaked password cannot wait for a data node, which gets the change from the log. A
+ * witness would never get it. */
+static void skip_absent_nodes(struct job *job) {
+    struct view *view = &job->view;
+    const struct node *data_node = view_data_node(view);
+    if (data_node == NULL || !data_node->serves) return;
+    size_t count = 0;
+    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
+        bool is_absent = node->answer != NULL
+                             ? !node->serves
+                             : node->state == NODE_DOWN && node->failure < FAILURE_TLS;
+        if (is_absent && !node->is_witness)
+            job->absent = formatted("%s %s", job->absent == NULL ? "" : job->absent, node->name);
+        else
+            view->nodes[count++] = *node;
+    }
+    view->node_count = count;
+}
+
+/* Each node closes its own at once, and passes the kill on to absent nodes through the log. */
+static void close_old_connections(const struct job *job) {
+    const struct view *view = &job->view;
+    const char *const *kill = WORDS("CLIENT", "KILL", "USER", job->user, "PASSWORD", "removed");
+    const char *failure = NULL;
+    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
+        if (node->is_witness && user_list(job, node, "flags") == NULL) continue;
+        const char *error = request_try(&job->target, node, kill).error;
+        if (error != NULL) failure = formatted("%s: %s", node->name, error);
+    }
+    if (failure != NULL)
+        fail(formatted("upgrade that node if it is older than 0.25, and repeat the command. To "
+                       "close all of the user's connections, run: hamok cli CLIENT KILL USER %s",
+                       job->user),
+             "connections that used a removed password are still open on %s", failure);
+    progress("The connections that used a removed password are closed.");
+}
+
 static int run(const struct invocation *invocation) {
     static struct job job; /* reachable for a leak checker */
     job.target = *target_open(invocation);
@@ -190,6 +228,7 @@ static int run(const struct invocation *invocation) {
     find_password(&job, invocation_option(invocation, "--stdin") != NULL);
     allow_new_login(&job);
     job.view = survey(&job.target);
+    if (job.facts.wants_finish) skip_absent_nodes(&job);
     rewrite_check(&job.target, &job.view, NULL);
     setup_check_writable(job.target.setup);
     read_user(&job);
@@ -212,16 +251,21 @@ static int run(const struct invocation *invocation) {
         progress("The new password is in %s", job.path);
     }
     if (is_final) rewrite_warn(&job.view, job.is_default ? "requirepass" : "user");
-    progress(is_final ? "%s has only the new password now. To close older connections, run: hamok "
-                        "cli CLIENT KILL USER %s"
-                      : "%s accepts the new password too. When all clients have it, run: hamok "
-                        "password %s --finish",
-             job.user, job.user);
+    if (is_final)
+        progress("%s has only the new password now.", job.user);
+    else
+        progress("%s accepts the new password too. When all clients have it, run: hamok "
+                 "password %s --finish",
+                 job.user, job.user);
+    if (job.facts.wants_finish) close_old_connections(&job);
+    if (job.absent != NULL)
+        fail("repeat the command when they are back, to update their files",
+             "these nodes will follow only when they catch up:%s", job.absent);
     return 0;
 }
 
 static const struct option_row options[] = {
-    {"--finish", NULL, "remove all passwords but the new one"},
+    {"--finish", NULL, "remove the other passwords, and close their connections"},
     {"--stdin", NULL, "read the new password from standard input or the terminal"},
     {0},
 };
@@ -233,8 +277,9 @@ const struct command password_command = {
     .details =
         "Adds a generated password, and stores it in the set-up's USER-password, or prints it. "
         "When\n"
-        "all clients have it, --finish removes the old ones. Without a set-up, that asks for the\n"
-        "new password. With requirepass, the user is default.\n",
+        "all clients have it, --finish removes the old ones, and closes the connections that used\n"
+        "them. Without a set-up, it asks for the new password. With requirepass, the user is "
+        "default.\n",
     .options = options,
     .arguments_min = 1,
     .arguments_max = 1,

@@ -169,7 +169,8 @@ static void note_login(struct replica *replica, struct session *session) {
     session->login.wall_ms = replica_cluster_wall_ms(replica);
     session->login.barrier = begin_login_barrier(replica, session);
     session->login.last_kill_ms =
-        user_kills_find(storages_users(replica->storages), session->user).wall_ms;
+        user_kills_find(storages_users(replica->storages), session->user, KILL_ALL).wall_ms;
+    session->login.password = (struct used_password){0};
 }
 
 static bool has_logged_in_before(const struct replica *replica, const struct session *session,
@@ -178,12 +179,28 @@ static bool has_logged_in_before(const struct replica *replica, const struct ses
     return session->login.wall_ms <= kill.wall_ms + (was_current ? USER_KILL_TOLERANCE_MS : 0);
 }
 
-static void follow_kills(struct replica *replica, struct session *session) {
-    struct user_kill kill = user_kills_find(storages_users(replica->storages), session->user);
-    if (kill.wall_ms <= session->login.last_kill_ms) return;
+static bool is_caller(const struct session *session, struct user_kill kill) {
+    return session->kill_caller != 0 && session->kill_caller == kill.caller;
+}
+
+static bool is_user_killed(struct replica *replica, struct session *session) {
+    struct user_kill kill =
+        user_kills_find(storages_users(replica->storages), session->user, KILL_ALL);
+    if (kill.wall_ms <= session->login.last_kill_ms) return false;
     session->login.last_kill_ms = kill.wall_ms;
-    bool is_caller = session->kill_caller != 0 && session->kill_caller == kill.caller;
-    if (is_caller || !has_logged_in_before(replica, session, kill)) return;
+    return !is_caller(session, kill) && has_logged_in_before(replica, session, kill);
+}
+
+static bool is_password_killed(struct replica *replica, struct session *session) {
+    struct user_kill kill =
+        user_kills_find(storages_users(replica->storages), session->user, KILL_REMOVED_PASSWORDS);
+    return !is_caller(session, kill) &&
+           used_password_is_killed(&session->login.password, replica->storages,
+                                   replica->config.registry, session->user);
+}
+
+static void follow_kills(struct replica *replica, struct session *session) {
+    if (!is_user_killed(replica, session) && !is_password_killed(replica, session)) return;
     session->login.is_killed = true;
     session_end(session, SESSION_ENDS_NOW);
     session_mark_dirty(replica, session);

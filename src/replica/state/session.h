@@ -15,6 +15,7 @@
 #include "resp/request.h"
 #include "src/replica/state/reply_queue.h"
 #include "src/replica/state/verdict.h"
+#include "storages/core/acl/user_kills.h"
 #include "storages/core/subscribers/emitter.h"
 
 struct replica;
@@ -102,6 +103,7 @@ struct session_login {
     int64_t wall_ms;
     uint64_t barrier;     /* when it has passed, the node has applied all earlier kills */
     int64_t last_kill_ms; /* the last kill of its user that was considered */
+    struct used_password password;
     bool is_killed;
     bool has_inherited_topics; /* a previous user subscribed to a topic that this one is denied */
     uint64_t channels_hash;    /* if so: user_channels_hash() at the login */

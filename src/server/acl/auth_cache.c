@@ -235,6 +235,10 @@ bool auth_cache_judges(const struct server *server) {
     return cache->users.changes > changes || (cache->admits_nobody && changes == 0);
 }
 
+uint64_t auth_cache_changes(const struct server *server) {
+    return auth_cache_judges(server) ? server->access->users.changes : 0;
+}
+
 void auth_cache_settle(const struct server *server, struct user *user) {
     struct bytes password = CONFIG_BYTES(&server->config, REQUIREPASS);
     char digest[PASSWORD_SIZE];

@@ -30,6 +30,8 @@ bool auth_cache_convert(const struct identity *old, const struct identity *new,
 
 /* Whether this start found the file, with the users of a time at which the node served. */
 bool auth_cache_has_users(const struct server *server);
+/* The number of changes of the users in that file, or 0 once the log has taken over. */
+uint64_t auth_cache_changes(const struct server *server);
 /* The file judges; and by it: */
 bool auth_cache_judges(const struct server *server);
 bool auth_cache_lets_in(const struct server *server); /* without a password, as "default" */

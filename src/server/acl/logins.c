@@ -118,6 +118,31 @@ bool server_accepts(const struct server *server, struct bytes name, struct bytes
     return accepts && (account != NULL || bytes_equal(name, BYTES("default")));
 }
 
+struct used_password logins_note_password(const struct server *server, uint32_t number,
+                                          struct bytes password) {
+    const struct users *users = storages_users(replica_storages(server->replica));
+    struct used_password used = {
+        .changes = auth_cache_changes(server),
+        .last_kill_ms = user_kills_find(users, number, KILL_REMOVED_PASSWORDS).wall_ms};
+    password_digest(password, used.digest);
+    return used;
+}
+
+bool logins_is_password_removed(const struct server *server, uint32_t number,
+                                const struct used_password *used) {
+    if (used->digest[0] == '\0' || !server_knows_users(server)) return false;
+    if (number != USER_DEFAULT) {
+        const struct user *user =
+            storages_user(replica_storages(server->replica), server->registry, number);
+        return user != NULL && used_password_is_removed(used, user);
+    }
+    struct user user;
+    logins_take_default(server, &user);
+    bool is_removed = used_password_is_removed(used, &user);
+    user_clear(&user);
+    return is_removed;
+}
+
 bool server_knows(const struct server *server, struct bytes name, uint32_t *number) {
     struct storages *storages = replica_storages(server->replica);
     const struct account *account = storages_find_user(storages, name);

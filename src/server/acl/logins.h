@@ -3,6 +3,7 @@
 #pragma once
 
 #include "src/replica/state/witness.h"
+#include "storages/core/acl/user_kills.h"
 
 struct server;
 struct session;
@@ -33,6 +34,13 @@ bool server_lets_in(const struct server *server);
  * if there is no such user. */
 bool server_accepts(const struct server *server, struct bytes name, struct bytes password,
                     uint32_t *number);
+
+/* What a connection keeps of the password that has just been accepted for this user. */
+struct used_password logins_note_password(const struct server *server, uint32_t number,
+                                          struct bytes password);
+/* Whether this node knows that the user no longer has that password. */
+bool logins_is_password_removed(const struct server *server, uint32_t number,
+                                const struct used_password *used);
 
 /* Whether there is such a user, who may log in. */
 bool server_knows(const struct server *server, struct bytes name, uint32_t *number);

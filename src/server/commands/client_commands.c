@@ -221,6 +221,8 @@ static void run_help(struct command_call *call) {
         "      with NOT- to exclude its matches.",
         "    * MAXAGE <seconds>, IDLE <seconds>",
         "      Match connections that have been open, or idle, for at least that long.",
+        "    * PASSWORD REMOVED",
+        "      The client has logged in with a password that its user no longer has.",
         "LIST [options ...]",
         "    Describe this node's connections, one per line, or only those that pass filters:",
         "    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",

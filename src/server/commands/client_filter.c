@@ -2,6 +2,7 @@
 #include "src/server/commands/client_filter.h"
 
 #include "base/number.h"
+#include "src/server/acl/logins.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/structures/settings.h"
 
@@ -14,13 +15,21 @@ static const char known_capabilities[] = "r";
 /* --- parsing --------------------------------------------------------------------------------- */
 
 static const char *const field_names[CLIENT_FIELDS] = {
-    [CLIENT_FIELD_ID] = "id",           [CLIENT_FIELD_TYPE] = "type",
-    [CLIENT_FIELD_ADDR] = "addr",       [CLIENT_FIELD_LADDR] = "laddr",
-    [CLIENT_FIELD_IP] = "ip",           [CLIENT_FIELD_USER] = "user",
-    [CLIENT_FIELD_NAME] = "name",       [CLIENT_FIELD_LIB_NAME] = "lib-name",
-    [CLIENT_FIELD_LIB_VER] = "lib-ver", [CLIENT_FIELD_DB] = "db",
-    [CLIENT_FIELD_FLAGS] = "flags",     [CLIENT_FIELD_CAPA] = "capa",
-    [CLIENT_FIELD_MAXAGE] = "maxage",   [CLIENT_FIELD_IDLE] = "idle",
+    [CLIENT_FIELD_ID] = "id",
+    [CLIENT_FIELD_TYPE] = "type",
+    [CLIENT_FIELD_ADDR] = "addr",
+    [CLIENT_FIELD_LADDR] = "laddr",
+    [CLIENT_FIELD_IP] = "ip",
+    [CLIENT_FIELD_USER] = "user",
+    [CLIENT_FIELD_NAME] = "name",
+    [CLIENT_FIELD_LIB_NAME] = "lib-name",
+    [CLIENT_FIELD_LIB_VER] = "lib-ver",
+    [CLIENT_FIELD_DB] = "db",
+    [CLIENT_FIELD_FLAGS] = "flags",
+    [CLIENT_FIELD_CAPA] = "capa",
+    [CLIENT_FIELD_MAXAGE] = "maxage",
+    [CLIENT_FIELD_IDLE] = "idle",
+    [CLIENT_FIELD_PASSWORD] = "password",
 };
 
 struct keyword {
@@ -147,6 +156,10 @@ static bool parse_condition(struct command_call *call, struct keyword keyword,
     case CLIENT_FIELD_MAXAGE:
     case CLIENT_FIELD_IDLE:
         return parse_seconds(call, name, value, &condition->number);
+    case CLIENT_FIELD_PASSWORD:
+        if (bytes_equal_ignoring_case(value, BYTES("removed"))) return true;
+        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+        return false;
     default:
         return true;
     }
@@ -253,6 +266,8 @@ static bool meets(const struct client *client, enum client_field field,
         return seconds_since(client->opened_us) >= condition->number;
     case CLIENT_FIELD_IDLE:
         return seconds_since(client->active_us) >= condition->number;
+    case CLIENT_FIELD_PASSWORD:
+        return logins_is_password_removed(client->server, session->user, &session->login.password);
     case CLIENT_FIELDS:
         break;
     }

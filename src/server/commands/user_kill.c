@@ -93,9 +93,14 @@ static void enqueue(struct command_call *call, struct bytes user, uint64_t count
 static bool has_other_conditions(const struct client_filter *filter) {
     for (enum client_field field = 0; field < CLIENT_FIELDS; field++)
         if (filter->excluded[field].values != NULL ||
-            (field != CLIENT_FIELD_USER && filter->required[field].values != NULL))
+            (field != CLIENT_FIELD_USER && field != CLIENT_FIELD_PASSWORD &&
+             filter->required[field].values != NULL))
             return true;
     return false;
+}
+
+static bool is_for_passwords(const struct client_filter *filter) {
+    return filter->required[CLIENT_FIELD_PASSWORD].values != NULL;
 }
 
 /* NULL if the kill can go to the log. */
@@ -107,6 +112,8 @@ static const char *find_obstacle(const struct command_call *call,
     if (!status_takes_writes(server) || logins_is_unconfirmed(call_session(call)))
         return "this node has no leader, or is not up to date";
     if (catalog_level(call->storages) < LEVEL_OF_USER_KILLS) return "a node is older than 0.23";
+    if (is_for_passwords(filter) && catalog_level(call->storages) < LEVEL_OF_PASSWORD_KILLS)
+        return "a node is older than 0.25";
     return NULL;
 }
 
@@ -115,13 +122,19 @@ void user_kill_finish(struct command_call *call, const struct client_filter *fil
     struct server *server = call_server(call);
     const struct bytes *user = filter->required[CLIENT_FIELD_USER].values;
     if (user != NULL && !has_other_conditions(filter))
-        sentinel_kill_user(server, (uint32_t)filter->required[CLIENT_FIELD_USER].number);
+        sentinel_kill_user(server, (uint32_t)filter->required[CLIENT_FIELD_USER].number,
+                           is_for_passwords(filter));
     bool has_others =
         identity_known(&server->identity).count > 1 || storages_shards(call->storages) != NULL;
     if (user != NULL && has_others) {
         const char *obstacle = find_obstacle(call, filter);
         if (obstacle == NULL) {
-            enqueue(call, *user, count);
+            struct buffer name = {0};
+            buffer_append_bytes(&name, *user);
+            if (is_for_passwords(filter))
+                buffer_append_bytes(&name, BYTES(USER_KILL_PASSWORDS_SUFFIX));
+            enqueue(call, buffer_bytes(&name), count);
+            buffer_clear(&name);
             return;
         }
         warn(server, bytes_of_text(obstacle));

@@ -11,6 +11,6 @@ void sentinel_close(struct server *server);
 /* At the end of each event-loop iteration: follows the cluster's state, and serves the clients. */
 void sentinel_tend(struct server *server);
 /* Closes the connections that have logged in as this user of the cluster. */
-void sentinel_kill_user(struct server *server, uint32_t user);
+void sentinel_kill_user(struct server *server, uint32_t user, bool only_removed_passwords);
 /* Whether a client is in its TLS handshake. Requires server->sentinel. */
 bool sentinel_has_handshakes(const struct server *server);

@@ -44,7 +44,7 @@ static bool is_cluster_user(const struct server *server,
 
 static int64_t last_kill_ms(const struct sentinel_client *client) {
     const struct users *users = storages_users(replica_storages(client->server->replica));
-    return user_kills_find(users, client->user).wall_ms;
+    return user_kills_find(users, client->user, KILL_ALL).wall_ms;
 }
 
 static void note_user(struct sentinel_client *client, uint32_t number) {
@@ -53,15 +53,22 @@ static void note_user(struct sentinel_client *client, uint32_t number) {
     client->spared_ms = last_kill_ms(client) > earlier_ms ? last_kill_ms(client) : earlier_ms;
 }
 
-bool sentinel_is_killed(const struct sentinel_client *client) {
-    return client->has_user && last_kill_ms(client) > client->spared_ms;
+bool sentinel_is_killed(struct sentinel_client *client) {
+    const struct server *server = client->server;
+    return client->has_user &&
+           (last_kill_ms(client) > client->spared_ms ||
+            used_password_is_killed(&client->password, replica_storages(server->replica),
+                                    server->registry, client->user));
 }
 
-void sentinel_kill_user(struct server *server, uint32_t user) {
+void sentinel_kill_user(struct server *server, uint32_t user, bool only_removed_passwords) {
     if (server->sentinel == NULL) return;
     for (struct sentinel_client *client = server->sentinel->clients; client != NULL;
          client = client->next)
-        if (client->has_user && client->user == user) sentinel_disconnect(&client->session);
+        if (client->has_user && client->user == user &&
+            (!only_removed_passwords ||
+             logins_is_password_removed(server, user, &client->password)))
+            sentinel_disconnect(&client->session);
 }
 
 const char *sentinel_authenticate(struct sentinel_session *session,
@@ -77,6 +84,7 @@ const char *sentinel_authenticate(struct sentinel_session *session,
         /* Without a password it stays anonymous, because this node may lag. */
         client->has_user = is_user && !(number == USER_DEFAULT && server_lets_in(server));
         note_user(client, number);
+        client->password = logins_note_password(server, number, credentials->password);
         return NULL;
     }
     if (!server_knows_users(server)) return still_loading;

@@ -21,6 +21,7 @@ struct sentinel_client {
     bool has_user; /* it has authenticated as a user of the cluster */
     uint32_t user;
     int64_t spared_ms; /* a CLIENT KILL USER up to this time came before that login */
+    struct used_password password;
 };
 
 struct sentinel_listener {
@@ -79,7 +80,7 @@ void sentinel_disconnect(struct sentinel_session *session);
 /* --- sentinel_access.c: mostly the callbacks of struct sentinel_service ----------------------- */
 bool sentinel_has_password(const struct server *server);
 /* Whether the log has a CLIENT KILL USER for this client's login. */
-bool sentinel_is_killed(const struct sentinel_client *client);
+bool sentinel_is_killed(struct sentinel_client *client);
 const char *sentinel_authenticate(struct sentinel_session *session,
                                   const struct sentinel_credentials *credentials);
 const char *sentinel_authorize_failover(struct sentinel_session *session);

@@ -23,12 +23,14 @@ struct user_kill {
     uint64_t caller; /* identifies the connection that issued it */
 };
 
+enum kill_kind { KILL_ALL, KILL_REMOVED_PASSWORDS, KILL_KINDS };
+
 struct account {
     uint32_t number;
     struct buffer text; /* user_save() */
     struct user rules;  /* what follows from it; without selectors: not asked for yet */
     uint64_t list;      /* the last that named it (struct users); not kept */
-    struct user_kill kill;
+    struct user_kill kills[KILL_KINDS];
     uint32_t name_size;
     char name[];
 };
@@ -43,8 +45,8 @@ struct users {                         /* zeroed: nobody has said anything of us
     struct account *recent;            /* whose rules were asked for last, or NULL; not kept */
     uint64_t changes;                  /* of all users, ever */
     uint32_t last_number;
-    struct user_kill default_kill; /* "default" may have no account */
-    uint64_t lists;                /* that storages_set_users() has taken over; not kept */
+    struct user_kill default_kills[KILL_KINDS]; /* "default" may have no account */
+    uint64_t lists;        /* that storages_set_users() has taken over; not kept */
     struct rights *rights; /* node-local, as all that follows from it; NULL: not asked for yet */
 };
 

@@ -118,6 +118,7 @@ enum storages_level {
     LEVEL_OF_UNTOUCHED_PAGES = 24, /* the memory limit names what only RLIMIT_DATA counts */
     LEVEL_OF_SECRET_RULE = 25,     /* all members read a secret's file by base/secret_text.h */
     LEVEL_OF_VCS_ERROR = 25,       /* a failed sync or restore names Valkey's compressed format */
+    LEVEL_OF_PASSWORD_KILLS = 25,  /* a kill may concern only logins with a removed password */
     LEVEL_OF_LOANS = 25,           /* a popped element is lent until the client's node takes it */
     LEVEL_OF_WHOLE_UNITS = 25,     /* a unit that a limit stops leaves no writes */
     LEVEL_OF_LARGE_DOCUMENTS = 25, /* DD reads a key within the same limits as the index */

@@ -30,10 +30,12 @@ static bool is_saved_user(struct bytes line) {
 
 static size_t find(struct hidden_text_file file, struct bytes line) {
     bool is_comment = begins_with(line, "#");
-    bool is_literal = is_comment || (file.may_be_saved && is_saved_user(line));
+    bool is_saved = file.may_be_saved && is_saved_user(line), is_literal = is_comment;
     char quote = '\0';
     for (size_t at = 0; at < line.size; at++) {
         char byte = line.data[at];
+        if (is_saved && at > 0 && line.data[at - 1] == ' ') /* the name, or a pattern */
+            is_literal = at == strlen("user ") || strchr("~%&(", byte) != NULL;
         if (quote != '\0') {
             if (byte == '\\' && at + 1 < line.size && (quote == '"' || line.data[at + 1] == quote))
                 at++;

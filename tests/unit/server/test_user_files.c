@@ -54,6 +54,7 @@ static const struct {
     {"user " NBSP "default off resetchannels -@all\n", NULL, INVISIBLE(6)},
     {"user default on >secret" NBSP "~* &* +@all\n", NULL, INVISIBLE(24)},
     {"user default on nopass ~a" NBSP "&* +@all\n", NULL, INVISIBLE(26)},
+    {"user default on nopass ~* &* +@all" NBSP "\n", NULL, INVISIBLE(35)},
     {"# a" NBSP "b\nuser l\xc3\xa0 ~\xd9\x87\xe2\x80\x8c\xd9\x87\n",
      "l\xc3\xa0 ~\xd9\x87\xe2\x80\x8c\xd9\x87\n" OPEN, ""},
     {"user a" NBSP "b on ~c" NBSP " &* -@all\nuser default off\n",

@@ -12,7 +12,7 @@ SOURCES = {
         "storages/set/set_commands.c", "storages/sorted_set/sorted_set_commands.c",
         "storages/sorted_set/sorted_set_ranges.c"],
     "config": ["src/server/config/config.c", "src/server/config/config_lines.c", "src/server/config/module_lines.c",
-        "src/server/config/config_text.c"],
+        "src/server/config/config_text.c", "src/server/config/hidden_text.c", "base/secret_text.c"],
     "config_record": ["src/server/config/config_record.c"],
     "expression": ["storages/search/schema/expression.c", "storages/search/schema/expression_functions.c",
         "storages/search/schema/expression_parse.c"],

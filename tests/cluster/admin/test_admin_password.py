@@ -92,7 +92,7 @@ def test_witness_and_sentinel_ports(stack, is_killed):
             break
 
 
-@pytest.mark.parametrize("through", ["log", "snapshot"])
+@pytest.mark.parametrize("through", ["log", pytest.param("snapshot", marks=pytest.mark.long)])
 def test_absent_node(stack, through):
     cluster = with_files(3, lines=USERS)
     sentinels = {node: add_sentinel_port(node) for node in cluster.nodes}

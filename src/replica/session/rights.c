@@ -195,8 +195,8 @@ static bool is_password_killed(struct replica *replica, struct session *session)
     struct user_kill kill =
         user_kills_find(storages_users(replica->storages), session->user, KILL_REMOVED_PASSWORDS);
     return !is_caller(session, kill) &&
-           used_password_is_killed(&session->login.password, replica->storages,
-                                   replica->config.registry, session->user);
+           storages_kills_password(replica->storages, replica->config.registry, session->user,
+                                   &session->login.password);
 }
 
 static void follow_kills(struct replica *replica, struct session *session) {
@@ -249,6 +249,10 @@ void replica_session_log_in(struct replica *replica, struct session *session, ui
     session->login_barrier = 0;
     note_login(replica, session);
     bind(replica, session);
+}
+
+void replica_session_note_password(struct session *session, struct used_password used) {
+    session->login.password = used;
 }
 
 void replica_note_users(struct replica *replica) {

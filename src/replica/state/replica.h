@@ -864,6 +864,8 @@ int64_t replica_cluster_wall_ms(const struct replica *replica);
 
 /* The session is this user's from now on (storages/core/acl/users.h). */
 void replica_session_log_in(struct replica *replica, struct session *session, uint32_t user);
+/* Call after that if the login has used a password. */
+void replica_session_note_password(struct session *session, struct used_password used);
 /* The client was admitted without credentials: see session/provisional_login.h. */
 void replica_session_confirm_login(struct replica *replica, struct session *session);
 

@@ -176,7 +176,7 @@ static bool authenticate(struct command_call *call, struct bytes user, struct by
     bool stays_provisional =
         login.user == USER_DEFAULT && logins_is_unconfirmed(session) && server_lets_in(server);
     replica_session_log_in(server->replica, session, login.user);
-    session->login.password = logins_note_password(server, login.user, password);
+    replica_session_note_password(session, logins_note_password(server, login.user, password));
     if (stays_provisional) replica_session_confirm_login(server->replica, session);
     client_note_authentication(call_client(call));
     return true;

@@ -57,8 +57,8 @@ bool sentinel_is_killed(struct sentinel_client *client) {
     const struct server *server = client->server;
     return client->has_user &&
            (last_kill_ms(client) > client->spared_ms ||
-            used_password_is_killed(&client->password, replica_storages(server->replica),
-                                    server->registry, client->user));
+            storages_kills_password(replica_storages(server->replica), server->registry,
+                                    client->user, &client->password));
 }
 
 void sentinel_kill_user(struct server *server, uint32_t user, bool only_removed_passwords) {

@@ -13,17 +13,6 @@ bool used_password_is_removed(const struct used_password *used, const struct use
     return !user_accepts(&enabled, bytes_of(used->digest, PASSWORD_SIZE));
 }
 
-bool used_password_is_killed(struct used_password *used, struct storages *storages,
-                             const struct command_registry *registry, uint32_t number) {
-    const struct users *users = storages_users(storages);
-    int64_t kill_ms = user_kills_find(users, number, KILL_REMOVED_PASSWORDS).wall_ms;
-    if (kill_ms <= used->last_kill_ms || users->changes < used->changes) return false;
-    const struct user *user = storages_user(storages, registry, number);
-    if (user != NULL && used_password_is_removed(used, user)) return true;
-    used->last_kill_ms = kill_ms;
-    return false;
-}
-
 struct user_kill user_kills_find(const struct users *users, uint32_t number, enum kill_kind kind) {
     if (number == USER_DEFAULT) return users->default_kills[kind];
     const struct account *account = users_find_number(users, number);

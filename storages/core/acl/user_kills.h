@@ -28,8 +28,8 @@ struct used_password {
 bool used_password_is_removed(const struct used_password *used, const struct user *user);
 /* Whether there is a new KILL_REMOVED_PASSWORDS, and the password is removed. Times do not matter,
  * so it also covers a later login on a node that lags. */
-bool used_password_is_killed(struct used_password *used, struct storages *storages,
-                             const struct command_registry *registry, uint32_t number);
+bool storages_kills_password(struct storages *storages, const struct command_registry *registry,
+                             uint32_t number, struct used_password *used);
 
 /* Zeroed if the user does not exist or was never killed. */
 struct user_kill user_kills_find(const struct users *users, uint32_t number, enum kill_kind kind);

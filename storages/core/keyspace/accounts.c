@@ -2,6 +2,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/table.h"
+#include "storages/core/acl/user_kills.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/state.h"
@@ -87,6 +88,17 @@ static struct acl_request with_state(const struct storages *storages,
     request.databases = (uint32_t)storages->settings.databases;
     request.storages = storages;
     return request;
+}
+
+bool storages_kills_password(struct storages *storages, const struct command_registry *registry,
+                             uint32_t number, struct used_password *used) {
+    const struct users *users = storages_users(storages);
+    int64_t kill_ms = user_kills_find(users, number, KILL_REMOVED_PASSWORDS).wall_ms;
+    if (kill_ms <= used->last_kill_ms || users->changes < used->changes) return false;
+    const struct user *user = storages_user(storages, registry, number);
+    if (user != NULL && used_password_is_removed(used, user)) return true;
+    used->last_kill_ms = kill_ms;
+    return false;
 }
 
 enum acl_verdict storages_judge(struct storages *storages, const struct command_registry *registry,

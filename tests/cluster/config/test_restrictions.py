@@ -193,14 +193,24 @@ def test_promotion_by_a_real_sentinel(directory, witnesses, is_forced):
 
 
 @old_releases.MAY_COMPILE
-def test_refusal_stored_by_0_24():
+def test_promotion_beside_0_24():
     with nodes.Cluster(old_releases.server("7965ca1"), 3, nodes.CALM) as members:
         node = members.follower()
         expect(ask(node, "REPLICAOF NO ONE"), "+OK", "REPLICAOF NO ONE")
         node.command[0] = build.SERVER
         restart(node)
         nodes.await_ok(node, "SET key value")
-        check(NOT_DETACHED in ask(node, "FLUSHALL"), "it covers only flushes")
+        check(NOT_DETACHED in ask(node, "FLUSHALL"), "a stored refusal covers only flushes")
+
+        node = next(other for other in members if not leads(other))
+        node.command[0] = build.SERVER
+        restart(node)
+        promote(members, node)
+        check(node.do("EVAL", SET_SCRIPT, 1, "key").startswith(NO_REPLICAS), "the error that older nodes know")
+        check(nodes.equal_states(members), "every node has refused the script's call")
+        older = next(other for other in members if other.command[0] != build.SERVER)
+        expect(older.do("REPLICAOF", *node.address), "+OK", "an older node names it")
+        await_failover(node)
 
 
 def test_flush_in_the_same_transaction():

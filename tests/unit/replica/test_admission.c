@@ -252,6 +252,7 @@ Test(admission, restricted_writes_are_refused_in_scripts_too, .init = begin, .fi
     fence();
     exchange(client, "SET k 1\r\n", "-" REPLY_NO_REPLICAS "\r\n");
     exchange(client, "EVAL \"#!lua\\nreturn 1\" 0\r\n", "-" REPLY_NO_REPLICAS "\r\n");
+    exchange(client, "PUBLISH c 1\r\nSET k 1\r\n", ":0\r\n-" REPLY_NO_REPLICAS "\r\n");
     exchange(client, catches, ":1\r\n");
     exchange(client, "EXISTS k\r\n", ":0\r\n");
     replica_set_redis_replicas(replica, 99);

@@ -240,12 +240,10 @@ uint64_t journal_overlap_write_us(const struct journal *journal);
 /* The bytes of padding since the last call. */
 uint64_t journal_take_padding(struct journal *journal);
 
-/* How persisting is to be understood from now on (appendfsync set at run time). */
-void journal_set_sync(struct journal *journal, enum journal_sync sync);
 /* Writes that have not started yet are synced in any mode, until this entry is persisted. So that
  * entry is durable when it counts as persisted, and so are all entries before it. */
 void journal_write_synced(struct journal *journal, uint64_t index);
-/* All that was written while it was not synced always has been synced since. */
+/* Whether every write is synced before it counts as persisted. */
 bool journal_is_synced(const struct journal *journal);
 /* The entries up to this index survive a power loss, in any mode. A truncation can lower it. */
 uint64_t journal_synced_index(const struct journal *journal);

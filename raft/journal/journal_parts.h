@@ -203,7 +203,6 @@ struct journal_writer {
     uint64_t written_number, synced_number;
     uint64_t written_index, synced_index; /* the last_index of those writes */
     uint64_t sync_index; /* entries up to this one are synced in any mode; 0: none */
-    uint64_t lax_number; /* those before it may have been written without a sync */
     uint64_t queued_bytes;
 
     uint64_t marked_number, marked_commit; /* what the last durable mark says */

@@ -7,16 +7,6 @@
 
 /* --- modes ---------------------------------------------------------------------------------- */
 
-void journal_set_sync(struct journal *journal, enum journal_sync sync) {
-    struct journal_writer *writer = &journal->writer;
-    if (journal->config.sync != JOURNAL_SYNC_ALWAYS) writer->lax_number = writer->number;
-    /* No separate sync was queued for the end of their segment. */
-    if (journal->config.sync == JOURNAL_SYNC_ALWAYS)
-        for (struct journal_write *write = writer->waiting; write != NULL; write = write->next)
-            write->sync = true;
-    journal->config.sync = sync;
-}
-
 void journal_write_synced(struct journal *journal, uint64_t index) {
     journal->writer.sync_index = index;
 }
@@ -39,9 +29,7 @@ uint64_t journal_synced_number(const struct journal *journal) {
 }
 
 bool journal_is_synced(const struct journal *journal) {
-    const struct journal_writer *writer = &journal->writer;
-    if (journal->config.sync != JOURNAL_SYNC_ALWAYS) return false;
-    return writer->lax_number == 0 || writer->synced_number + 1 >= writer->lax_number;
+    return journal->config.sync == JOURNAL_SYNC_ALWAYS;
 }
 
 /* --- the background sync -------------------------------------------------------------------- */
@@ -71,7 +59,6 @@ void syncing_note_truncation(struct journal *journal, uint64_t after) {
 static bool is_urgent(const struct journal *journal) {
     const struct journal_writer *writer = &journal->writer;
     return journal->syncing.wanted_number > writer->synced_number ||
-           journal->config.sync == JOURNAL_SYNC_ALWAYS ||
            writer->marked_damaged != journal->is_damaged;
 }
 

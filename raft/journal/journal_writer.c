@@ -726,7 +726,6 @@ void journal_close(struct journal *journal) {
     if (journal->state != JOURNAL_READY || journal->writer.is_closing) return;
     struct journal_writer *writer = &journal->writer;
     writer->is_closing = true;
-    journal_set_sync(journal, JOURNAL_SYNC_ALWAYS);
     if (!journal_is_synced(journal)) write_sync_only(journal);
     writer_rest(journal);
 }

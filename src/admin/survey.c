@@ -23,7 +23,7 @@ static const char *const *const requests[] = {
     /* Node settings that should be equal, and the ports for answer_route(). None is a secret.
      * maxmemory is not compared, because a percentage gives each machine its own value. */
     [STEP_SETTINGS] = WORDS(
-        "CONFIG", "GET", "appendfsync", "client-output-buffer-limit", "maxclients",
+        "CONFIG", "GET", "client-output-buffer-limit", "maxclients",
         "maxmemory-clients", "min-replicas-to-write", "port-mode", "raft-fsync", "raft-history",
         "raft-read-mode", "replica-serve-stale-data", "save", "sentinel-master-name", "timeout",
         "tls-auth-clients", "cluster-client-port", "standalone-port", "tls-port"),

@@ -443,18 +443,14 @@
         "The maximum length of a member of a sorted set in the compact encoding.")                 \
     SECTION("Persistence and log compaction")                                                      \
     DIRECTIVE(APPENDONLY,                                                                          \
-        "An explicit yes makes appendfsync take effect. An explicit no with an empty save makes "  \
-        "raft-log no the default for a new single node.")                                          \
-    DIRECTIVE(APPENDFSYNC,                                                                         \
-        "When writes are synced to disk. It applies only to a single node that was started with "  \
-        "an explicit appendonly yes. Otherwise every write is synced before its reply. INFO's "    \
-        "aof_fsync_policy shows which is the case.")                                               \
+        "Chooses between an AOF and a dump for the import. An explicit no with an empty save "     \
+        "makes raft-log no the default for a new single node.")                                    \
     DIRECTIVE(RAFT_LOG,                                                                            \
         "If no, a single node keeps its data only in memory. It writes no file unless it is "      \
         "asked to save, and loads the dump at start-up.")                                          \
     DIRECTIVE(RAFT_FSYNC,                                                                          \
-        "If no, replies wait for no sync. A power failure then loses acknowledged writes, and "    \
-        "the node must be replaced as if its disk were empty.")                                    \
+        "If no, replies wait for no sync. In a power failure, a single node then loses about the " \
+        "last second, and a member of a cluster must be replaced as if its disk were empty.") \
     DIRECTIVE(SAVE,                                                                                \
         "Pairs of seconds and numbers of changes that trigger a dump. With them, a single node "   \
         "also saves at shutdown. Durability does not depend on it. A node that has taken over a "  \

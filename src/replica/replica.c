@@ -194,7 +194,6 @@ void replica_found(struct replica *replica, const struct replica_config *config)
     replica->config.marker_completed = config->marker_completed;
     replica->config.marker_running = config->marker_running;
     replica->config.foreign_script_index = config->foreign_script_index;
-    replica->config.sync_shared = config->sync_shared;
     if (config->initial_state != NULL) {
         storages_destroy(replica->storages);
         replica_set_storages(replica, config->initial_state);

@@ -241,11 +241,6 @@ static void log_directives_without_effect(const struct server *server) {
     if (CONFIG_IS_GIVEN(config, APPENDONLY) && !CONFIG_IS_ON(config, APPENDONLY))
         log_line(&server->log, LOG_LEVEL_NOTICE, "Without effect: appendonly no (%s)",
                  CONFIG_NOTE_LOG);
-    if (CONFIG_IS_GIVEN(config, APPENDFSYNC) &&
-        !(CONFIG_IS_GIVEN(config, APPENDONLY) && CONFIG_IS_ON(config, APPENDONLY)))
-        log_line(&server->log, LOG_LEVEL_NOTICE,
-                 "Without effect: appendfsync (it applies only to a single node with an explicit "
-                 "appendonly yes; otherwise every write is synced before its reply)");
 }
 
 /* These are only warnings, so that existing configurations keep starting. */

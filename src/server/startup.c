@@ -147,9 +147,9 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.read_mode = (enum replica_read_mode)CONFIG_NUMBER(config, RAFT_READ_MODE);
     wanted.polls_clients = true;
     wanted.protocol = (uint32_t)CONFIG_NUMBER(config, RAFT_PEER_PROTOCOL);
-    wanted.sync = server_sync_mode(config);
-    wanted.sync_shared =
-        CONFIG_IS_ON(config, RAFT_FSYNC) ? JOURNAL_SYNC_ALWAYS : JOURNAL_SYNC_EVERYSEC;
+    /* Without a log, no sync is ever pending. */
+    bool syncs = CONFIG_IS_ON(config, RAFT_FSYNC) || config_is_memory_only(config);
+    wanted.sync = syncs ? JOURNAL_SYNC_ALWAYS : JOURNAL_SYNC_EVERYSEC;
     wanted.inflight_batches_max = (size_t)CONFIG_NUMBER(config, RAFT_INFLIGHT_BATCHES);
     wanted.inflight_bytes_max = server_transient_limits(server).inflight_bytes;
     wanted.unsealed_wait_us = (uint64_t)CONFIG_NUMBER(config, RAFT_UNSEALED_TIMEOUT) * 1000;
@@ -287,7 +287,7 @@ static bool open_configured_parts(struct server *server, struct buffer *error) {
 
 static bool open_identity(struct server *server, struct buffer *error) {
     if (!startup_open_identity(server, error)) return false;
-    config_settle(&server->config, is_alone(server));
+    config_settle(&server->config);
     return config_is_memory_only(&server->config) || unsynced_begin(server, error);
 }
 

@@ -1,4 +1,4 @@
-"""Latency with a simulated cloud volume and network, compared with Valkey that syncs; and `appendfsync everysec`."""
+"""Latency with a simulated cloud volume and network, compared with Valkey that syncs; and `raft-fsync no`."""
 import concurrent.futures
 import contextlib
 import copy
@@ -23,7 +23,7 @@ DISK_US, ROUND_TRIP_US = 2000, 1000
 WRITERS, WRITES_PER_S = 20, 1500
 SAMPLES = 200
 WORKERS = 6
-EVERYSEC = ["--appendonly", "yes", "--appendfsync", "everysec"]
+EVERYSEC = ["--raft-fsync", "no"]
 IOPS_DEVICE = "2 ms, 3,000 IOPS"
 # The settings of slow_disk.c: the least time of a request and between the starts of two, and the MB per second at which
 # a write cache is flushed.
@@ -210,7 +210,7 @@ def measure_cases(options: Namespace, report: Any) -> None:
     with on_slow_disk(options, distant_nodes(options), device) as cluster:
         columns.append(column([*cluster.followers(), cluster.leader()]))
     report.block("cloud", "Median latency in ms with simulated delays",
-                 ["Case", valkey.name, "Hamok, 1 node", "1 node, `everysec`", "3 nodes, leader", "3 nodes, follower"],
+                 ["Case", valkey.name, "Hamok, 1 node", "1 node, `raft-fsync no`", "3 nodes, leader", "3 nodes, follower"],
                  [list(row) for row in zip(CASES, *columns)])
     print(f"cloud: {WRITERS} independent writers spread over three nodes: {spread} ms\n"
           f"cloud: one WATCH loop on each node, the leader first: {shares}\n"
@@ -251,5 +251,5 @@ def measure_everysec(options: Namespace, report: Any) -> None:
                           ratio(runs[one], runs[redis]).text()] for one in builds])
             if clients == pipeline == 1:
                 report.compare(goals.EVERYSEC, "one client", [ratio(runs[one], runs[redis]).median for one in builds])
-    report.block_of_builds("everysec", "SETs per second with appendfsync everysec",
-                           ["Clients", "Pipeline", redis.name, "Hamok, 1 node, fsync everysec", "Ratio"], rows)
+    report.block_of_builds("everysec", "SETs per second without a sync before the reply",
+                           ["Clients", "Pipeline", redis.name, "Hamok, 1 node, raft-fsync no", "Ratio"], rows)

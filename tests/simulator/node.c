@@ -176,9 +176,7 @@ static void drop_snapshot(struct node *node) {
 
 /* It may have acknowledged writes that are not synced. */
 static bool defers_syncs(const struct node *node) {
-    const struct journal *journal = replica_journal(node->replica);
-    return node->world->replica_config.sync != JOURNAL_SYNC_ALWAYS &&
-           (journal == NULL || !journal_is_synced(journal));
+    return node->world->replica_config.sync != JOURNAL_SYNC_ALWAYS;
 }
 
 void node_kill(struct world *world, struct node *node, bool power_loss) {
@@ -423,10 +421,6 @@ static void complete_request(struct world *world, struct node *node,
     replica_disk_completed(node->replica, &completion, node_moment(world, node));
     if (synced != UINT64_MAX) check_background_sync(world, node, synced);
     if (synced != UINT64_MAX && world_chance(world, 5)) power_fail_copy(world, node);
-    if (world->replica_config.sync != world->replica_config.sync_shared &&
-        replica_state(node->replica) == REPLICA_RUNNING && world_chance(world, 5))
-        replica_set_sync(node->replica,
-                         world_chance(world, 300) ? JOURNAL_SYNC_ALWAYS : JOURNAL_SYNC_EVERYSEC);
 }
 
 static void take_disk(struct world *world, struct node *node) {

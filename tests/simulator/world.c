@@ -220,10 +220,8 @@ static void choose_config(struct world *world) {
         config->snapshot.busy_log_retain = 2 * config->snapshot.log_min;
     }
     config->snapshot_part_size = 64u << world_below(world, 7);
-    if (world->node_count == 1 && random_mix(world->options->seed ^ 0x5ec) % 2 == 0)
-        config->sync = JOURNAL_SYNC_EVERYSEC;
-    if (world->options->seed % 17 == 9) /* raft-fsync no */
-        config->sync = config->sync_shared = JOURNAL_SYNC_EVERYSEC;
+    bool is_lax_alone = world->node_count == 1 && random_mix(world->options->seed ^ 0x5ec) % 2 == 0;
+    if (is_lax_alone || world->options->seed % 17 == 9) config->sync = JOURNAL_SYNC_EVERYSEC;
     if (!has_cloud_disks(world)) return;
     /* Padding makes each write a block. */
     config->journal_segment_size = config->journal_segment_size_max = 128 << 10;

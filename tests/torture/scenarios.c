@@ -666,8 +666,6 @@ static bool hung_leader_under_load_stops_nobody(const struct stage *stage) {
 /* --- the table ------------------------------------------------------------------------------- */
 
 static const char *const no_syncs[] = {"--raft-fsync", "no", NULL};
-static const char *const alone_everysec[] = {
-    "--user", "app", "on", ">first", "--appendonly", "yes", "--appendfsync", "everysec", NULL};
 static const char *const alone_no_syncs[] = {"--user",       "app", "on", ">first",
                                              "--raft-fsync", "no",  NULL};
 /* So that a busy machine does not decide. */
@@ -686,8 +684,6 @@ static const struct scenario {
     {"the same while log writes overlap", power_loss_in_overlapping_writes, NULL},
     {"the same without syncs: the loss is noticed", power_loss_is_noticed, no_syncs},
     {"all nodes lose power while the cluster is founded", power_loss_while_founding, NULL},
-    {"a single node with everysec loses power: no file is ahead of the log",
-     no_file_is_ahead_of_the_log, alone_everysec, true},
     {"a single node without syncs loses power: no file is ahead of the log",
      no_file_is_ahead_of_the_log, alone_no_syncs, true},
     {"a node that is cut off reads nothing old", cut_off_node_reads_nothing_old, NULL},

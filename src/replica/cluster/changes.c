@@ -93,7 +93,6 @@ void replica_note_members(struct replica *replica) {
     replica->membership->members_changed = replica->roles.is_outdated = true;
     forget_what_was_told(replica, members);
     rejoin_count_ids(replica);
-    if (members->count > 1) journal_set_sync(replica->journal, replica->config.sync_shared);
     if (replica->state == REPLICA_RUNNING && raft_is_removed(replica->raft)) note_removal(replica);
     if (replica->leading && !members->joint)
         origins_close_former(&replica->tail_origins, members, NULL, NULL);
@@ -284,14 +283,6 @@ static uint32_t draw_id(const struct replica *replica, const struct members *mem
     return members_free_id(members, taken);
 }
 
-/* What is acknowledged to clients before there is a learner must not be lost afterwards either: a
- * node that was alone and did not sync always does so first (SAFETY 14). */
-static bool is_ready_for_company(struct replica *replica) {
-    journal_set_sync(replica->journal, replica->config.sync_shared);
-    return replica->config.sync_shared != JOURNAL_SYNC_ALWAYS ||
-           journal_is_synced(replica->journal);
-}
-
 /* --- who is awaited in another one's place --- */
 
 static bool is_awaited_still(const struct replica *replica, const struct awaited_member *awaited) {
@@ -374,7 +365,6 @@ static struct change_verdict judge_add(struct replica *replica, const struct que
     const struct member *second = replaces == 0 ? NULL : find_replacing(present, replaces);
     if (second != NULL) return refuse_second(second->id, replaces);
     if (is_outdated(replica, question)) return outdated();
-    if (!is_ready_for_company(replica)) return wait_for("what was written is being synced");
     if (present->count == RAFT_NODES_MAX)
         return refuse("a cluster has %d members at most", RAFT_NODES_MAX);
     struct members target = *present;

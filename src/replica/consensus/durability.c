@@ -10,7 +10,7 @@
 enum { NOTICE_LIFETIME_US = 10 * 1000 * 1000 };
 
 void replica_tell_unsynced(struct replica *replica, uint32_t peer) {
-    if (replica->config.sync_shared == JOURNAL_SYNC_ALWAYS || peer == replica->config.raft.id)
+    if (replica->config.sync == JOURNAL_SYNC_ALWAYS || peer == replica->config.raft.id)
         return;
     replica_send(replica, packet_create(peer, false, PACKET_UNSYNCED), 0);
 }
@@ -28,22 +28,13 @@ void replica_expire_unsynced(struct replica *replica, uint32_t peer) {
 
 uint32_t replica_syncing_peers(const struct replica *replica) {
     /* Its peers most likely have the same setting, and may not have said so yet. */
-    if (replica->config.sync_shared != JOURNAL_SYNC_ALWAYS) return 0;
+    if (replica->config.sync != JOURNAL_SYNC_ALWAYS) return 0;
     uint32_t peers = 0;
     for (uint32_t peer = 1; peer <= RAFT_NODES_MAX; peer++) {
         bool cannot_notify = replica->speaks[peer] != 0 && replica->speaks[peer] < LEVEL_OF_REDIS_8;
         if (replica->unsynced_until_us[peer] == 0 && !cannot_notify) peers |= 1u << peer;
     }
     return peers;
-}
-
-void replica_set_sync(struct replica *replica, enum journal_sync sync) {
-    if (sync == replica->config.sync) return;
-    replica->config.sync = sync;
-    bool is_alone =
-        replica->raft == NULL ? replica->config.is_alone : raft_members(replica->raft)->count == 1;
-    if (replica->journal != NULL && (is_alone || sync == JOURNAL_SYNC_ALWAYS))
-        journal_set_sync(replica->journal, sync);
 }
 
 /* A node that stops no longer passes truncations on to its journal, so the core limits this too. */

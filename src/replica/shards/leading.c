@@ -52,11 +52,10 @@ bool shards_are_led(const struct replica *replica) {
            !replica_is_halted(replica) && !replica_is_handing_over(replica);
 }
 
-/* Other shards act on these entries, so even a single node with a lazy `appendfsync` must not lose
+/* Other shards act on these entries, so even a single node with `raft-fsync no` must not lose
  * them. Otherwise a power failure would take whole slots, and not just the last writes. */
 static bool needs_sync(const struct replica *replica, struct bytes entry) {
-    return !relay_is_entry(replica->storages, entry) &&
-           replica->config.sync_shared == JOURNAL_SYNC_ALWAYS;
+    return raft_members(replica->raft)->count == 1 && !relay_is_entry(replica->storages, entry);
 }
 
 /* The entries that end a step are small and few, so they may use the reserve of a full disk. */

@@ -12,7 +12,7 @@ void replica_create_journal(struct replica *replica) {
     struct journal_config journal = {
         .seed = config->seed,
         .base_hash = config->raft.base_hash,
-        .sync = is_founded_alone(replica) ? config->sync : config->sync_shared,
+        .sync = config->sync,
         .segment_size_min = config->journal_segment_size,
         .segment_size_max = config->journal_segment_size_max,
         .has_log = config->has_log,

@@ -78,8 +78,7 @@ static void reply_not_running(struct command_call *call, uint64_t id, const char
         reply_error(call->reply, otherwise);
 }
 
-/* With appendfsync everysec, a power loss could otherwise undo the last piece, and leave no data.
- */
+/* With raft-fsync no, a power loss could otherwise undo the last piece, and leave no data. */
 static bool is_durable(struct restore_task *task) {
     struct replica *replica = task->link->replica;
     if (task->sync_index == 0) task->sync_index = replica->applied_index;

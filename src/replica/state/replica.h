@@ -217,8 +217,7 @@ struct replica_config {
     /* The cluster began with data: a directory without snapshot and log needs a snapshot, of
      * another node, before it may begin. */
     bool awaits_snapshot;
-    enum journal_sync sync;            /* while this node is the only member, and */
-    enum journal_sync sync_shared;     /* from the moment there is another one (SAFETY 14) */
+    enum journal_sync sync;
     uint32_t journal_segment_size;     /* of the first segments; 0: the journal's own choice */
     uint32_t journal_segment_size_max; /* of any; 0: likewise */
 
@@ -345,8 +344,6 @@ void replica_client_close(struct replica *replica, struct session *session);
 void replica_client_push(struct replica *replica, struct session *session, struct bytes message);
 /* CONFIG SET of what replica_config began with; for what is parsed from now on. */
 void replica_set_query_limit(struct replica *replica, size_t query_buffer_limit);
-/* Changes replica_config.sync, the mode of a node without peers. */
-void replica_set_sync(struct replica *replica, enum journal_sync sync);
 void replica_set_gateway_config(struct replica *replica, struct gateway_config config);
 void replica_set_output_limits(struct replica *replica, struct replica_output_limits limits);
 /* Evicts clients at once if they are above it. A new replica has no limit. */

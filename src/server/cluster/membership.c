@@ -201,7 +201,6 @@ static void keep_port_open(struct server *server) {
 static void follow(struct server *server) {
     const struct raft *raft = replica_raft(server->replica);
     const struct members *members = raft_members(raft);
-    if (members->count > 1) config_settle(&server->config, false);
     keep_port_open(server);
     if (server->peers == NULL) return;
     if (replica_is_removed(server->replica)) {

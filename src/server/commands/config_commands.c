@@ -283,9 +283,6 @@ static const char *why_without_effect(const struct config *config, const struct 
     if ((config_rows[id].flags & CONFIG_REFUSED) != 0) return NULL; /* what it says is so */
     if (id == CONFIG_APPENDONLY_ROW && number == 0 && !config_is_memory_only(config))
         return CONFIG_NOTE_LOG;
-    if (id == CONFIG_APPENDFSYNC_ROW && !config->takes_appendfsync &&
-        number != config_sync_in_effect(config))
-        return "it applies only to a single node that was started with appendonly yes";
     if (id == CONFIG_IO_THREADS_ROW && !config_is_equal(config, wanted, id))
         return "it applies at the next start, after CONFIG REWRITE";
     return config_note(config, id);

@@ -1,6 +1,7 @@
 /* wait_commands.c: WAIT counts the other nodes that have a client's writes, and WAITAOF the nodes
  * that have synced them. The counts are lower bounds. */
 #include "base/memory.h"
+#include "src/server/persistence/unsynced.h"
 #include "src/replica/gateway/gateway.h"
 #include "src/replica/state/task.h"
 #include "src/server/cluster/node_figures.h"
@@ -125,8 +126,7 @@ static void run_wait(struct command_call *call) {
 static bool poll_waitaof(struct task *task, struct command_call *call) {
     struct wait_task *wait = (struct wait_task *)task;
     const struct server *server = call_server(call);
-    /* Without raft-fsync a node discards its directory after a power loss, even what was synced. */
-    bool syncs = config_why_unsynced(&server->config) == NULL;
+    bool syncs = unsynced_keeps_syncs(server);
     if (wait->wanted.local > 0 && !syncs) {
         reply_error_format(call->reply,
                            "ERR WAITAOF cannot be used when numlocal is set but %s is disabled.",

@@ -1095,19 +1095,10 @@ const char *config_why_unsynced(const struct config *config) {
     return CONFIG_IS_ON(config, RAFT_FSYNC) ? NULL : "raft-fsync";
 }
 
-void config_settle(struct config *config, bool alone) {
-    bool chosen = CONFIG_IS_GIVEN(config, APPENDONLY) && CONFIG_IS_ON(config, APPENDONLY);
-    config->takes_appendfsync = alone && chosen && CONFIG_IS_ON(config, RAFT_FSYNC);
-    /* CONFIG GET must not promise more than is in effect. */
+void config_settle(struct config *config) {
     if (config_why_unsynced(config) != NULL &&
         CONFIG_NUMBER(config, APPENDFSYNC) == CONFIG_SYNC_ALWAYS)
         CONFIG_NUMBER(config, APPENDFSYNC) = CONFIG_SYNC_NEVER;
-}
-
-enum config_sync config_sync_in_effect(const struct config *config) {
-    if (config_why_unsynced(config) != NULL) return CONFIG_SYNC_NEVER;
-    return config->takes_appendfsync ? (enum config_sync)CONFIG_NUMBER(config, APPENDFSYNC)
-                                     : CONFIG_SYNC_ALWAYS;
 }
 
 struct config_output_limit config_output_limit(const struct config *config,

@@ -104,7 +104,6 @@ struct config {
     bool names_contents;     /* a client names a file of a CONFIG_CONTENTS row; not copied */
     bool loads_module;       /* it has a `loadmodule` line for a built-in module; not copied */
     bool lacks_file;         /* one of its files could not be read; not copied */
-    bool takes_appendfsync;  /* see config_settle(); not copied */
     struct buffer renamings; /* of rename-command: a line each, two words as a file has them; nor
                                 is this */
     struct renamed_commands renamed_commands; /* the result of those lines; not copied */
@@ -185,7 +184,7 @@ static inline bool config_is_memory_only(const struct config *config) {
 }
 /* The row's note, as it applies to this node. */
 const char *config_note(const struct config *config, enum config_id id);
-/* The directive that keeps this node from ever syncing a write, or NULL. */
+/* The directive that lets this node reply before a write is synced, or NULL. */
 const char *config_why_unsynced(const struct config *config);
 /* After all files and arguments: gives a witness its own defaults. */
 void config_apply_role(struct config *config);
@@ -199,12 +198,8 @@ uint64_t config_system_memory(const struct config *config);
 /* By which other nodes know this one: `port`, or `tls-port` where that is the only one. */
 int64_t config_own_port(const struct config *config);
 
-/* After all files and arguments, and when a second member joins. The log is always on. appendfsync
- * applies only to a single node that was started with an explicit "appendonly yes", because the
- * stock file's "everysec" must not lose acknowledged writes. */
-void config_settle(struct config *config, bool alone);
-/* When writes are synced. `appendfsync` may promise less. Not for a copy of the node's config. */
-enum config_sync config_sync_in_effect(const struct config *config);
+/* After all files and arguments: keeps CONFIG GET appendfsync from promising too much. */
+void config_settle(struct config *config);
 
 /* client-output-buffer-limit, by class. Bytes and seconds; 0: no limit. */
 enum config_client_class { CONFIG_CLASS_NORMAL, CONFIG_CLASS_REPLICA, CONFIG_CLASS_PUBSUB };

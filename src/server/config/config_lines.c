@@ -215,9 +215,8 @@ static bool is_left_alone(const struct config *config, enum config_id id) {
     return (config_rows[id].flags & CONFIG_FILE_ONLY) != 0 && id != CONFIG_USER_ROW;
 }
 
-/* "appendonly yes" is never written. With it, Redis would ignore the dump and start empty, and a
- * single node would follow the stock file's "appendfsync everysec". Without a line, CONFIG GET
- * shows yes too. */
+/* "appendonly yes" is never written. With it, Redis would ignore the dump and start empty. Without
+ * a line, CONFIG GET shows yes too. */
 static bool is_never_written(const struct config *config, enum config_id id) {
     return id == CONFIG_APPENDONLY_ROW && CONFIG_IS_ON(config, APPENDONLY);
 }

@@ -283,7 +283,8 @@
     X(APPENDONLY, "appendonly", NULL, "yes",                                                       \
       CONFIG_MUTABLE | CONFIG_AT_START, NULL, CONFIG_YES_NO)                                       \
     X(APPENDFSYNC, "appendfsync", NULL, "always",                                                  \
-      CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(append_sync))                                         \
+      CONFIG_MUTABLE, "only raft-fsync decides whether a write is synced before its reply",        \
+      CONFIG_CHOICE_OF(append_sync))                                                               \
     X(APPENDFILENAME, "appendfilename", NULL, "appendonly.aof",                                    \
       0, NULL, CONFIG_ANY_TEXT)                                                                    \
     X(APPENDDIRNAME, "appenddirname", NULL, "appendonlydir", 0, NULL, CONFIG_ANY_TEXT)             \

@@ -342,12 +342,6 @@ static enum config_id new_invalid_host(const struct server *server, const struct
     return id;
 }
 
-enum journal_sync server_sync_mode(const struct config *config) {
-    if (config_is_memory_only(config)) return JOURNAL_SYNC_ALWAYS; /* No sync is ever pending. */
-    return config_sync_in_effect(config) == CONFIG_SYNC_ALWAYS ? JOURNAL_SYNC_ALWAYS
-                                                               : JOURNAL_SYNC_EVERYSEC;
-}
-
 /* All hooks of directives that differ between the config and `wanted`; undone in reverse order when
  * one fails. */
 bool server_reconfigure(struct server *server, const struct config *wanted,
@@ -378,7 +372,6 @@ bool server_reconfigure(struct server *server, const struct config *wanted,
         server_tell_unfit(server);
         min_replicas_update(server);
         if (server->saver != NULL) saver_restrict_writes(server->saver);
-        replica_set_sync(server->replica, server_sync_mode(&server->config));
         return true;
     }
     credentials_clear(&contexts);

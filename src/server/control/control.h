@@ -9,10 +9,6 @@ bool server_lacks_tls_files(const struct server *server, const struct config *wa
                             const struct file_work *read);
 /* The file_steps.run that reads the TLS files of work->config. */
 bool server_read_tls_files(struct file_work *work);
-/* The log's mode for `appendfsync`. "no" is the same as "everysec", because writes wait for
- * neither.
- */
-enum journal_sync server_sync_mode(const struct config *config);
 /* Applies the values of `wanted` that differ; on failure all is as before. If `tls_files` is NULL
  * and the change needs them, they are read here. */
 bool server_reconfigure(struct server *server, const struct config *wanted,

@@ -31,6 +31,7 @@
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/version.h"
 #include "src/server/peer/watchdog.h"
+#include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/import.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/psync/handover.h"
@@ -572,10 +573,13 @@ DEFINE_NUMBER(current_early_bytes, saver_progress(facts->server->saver).early_by
 DEFINE_NUMBER(snapshot_memory, saver_progress(facts->server->saver).memory)
 DEFINE_NUMBER(memory_only, config_is_memory_only(facts->config))
 /* Clients conclude from it that they may send WAITAOF with numlocal. */
-DEFINE_NUMBER(aof_enabled, config_why_unsynced(facts->config) == NULL)
+DEFINE_NUMBER(aof_enabled, unsynced_keeps_syncs(facts->server))
 
 static void print_fsync_policy(const struct info_facts *facts, struct buffer *out) {
-    config_print_number(CONFIG_APPENDFSYNC_ROW, config_sync_in_effect(facts->config), out);
+    if (config_why_unsynced(facts->config) == NULL)
+        append_text(out, "always");
+    else
+        append_text(out, unsynced_keeps_syncs(facts->server) ? "everysec" : "no");
 }
 
 static void print_save_percent(const struct info_facts *facts, struct buffer *out) {

@@ -184,7 +184,7 @@ void status_log_disk(struct status_log *logged, const struct server *server) {
 static bool is_configured_as_cache(const struct config *config) {
     bool saves_never = CONFIG_IS_GIVEN(config, SAVE) && CONFIG_STRING(config, SAVE)[0] == '\0';
     bool evicts = CONFIG_NUMBER(config, MAXMEMORY_POLICY) != EVICT_NOTHING;
-    return (saves_never || evicts) && !config->takes_appendfsync;
+    return saves_never || evicts;
 }
 
 void status_log_slow_syncs(struct status_log *logged, const struct server *server) {
@@ -193,14 +193,13 @@ void status_log_slow_syncs(struct status_log *logged, const struct server *serve
     logged->has_rated_syncs = true;
     uint64_t median_us = disk_sync_us(server->disk, 50);
     if (median_us < SLOW_US || !is_configured_as_cache(&server->config) ||
-        config_sync_in_effect(&server->config) != CONFIG_SYNC_ALWAYS ||
+        config_why_unsynced(&server->config) != NULL ||
         identity_known(&server->identity).count > 1)
         return;
     log_line(
         &server->log, LOG_LEVEL_NOTICE,
         "Each write waits %.1f ms for the disk. If this node is a cache that may lose its last "
-        "second in a power failure, restart it with \"appendonly yes\" and \"appendfsync "
-        "everysec\"",
+        "second in a power failure, restart it with \"raft-fsync no\"",
         (double)median_us / 1000);
 }
 

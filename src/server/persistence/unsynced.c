@@ -53,6 +53,12 @@ bool unsynced_begin(const struct server *server, struct buffer *error) {
     return false;
 }
 
+bool unsynced_keeps_syncs(const struct server *server) {
+    const struct config *config = &server->config;
+    return !config_is_memory_only(config) &&
+           (CONFIG_IS_ON(config, RAFT_FSYNC) || identity_known(&server->identity).count == 1);
+}
+
 void unsynced_end(void) {
     if (unlink(file_name) == 0) (void)!file_sync_directory(".");
 }

@@ -12,6 +12,9 @@
 
 /* Before anything of the directory is used. False, with one line in `error`, if it must not be. */
 bool unsynced_begin(const struct server *server, struct buffer *error) MUST_USE;
+/* Whether what this node syncs survives a power failure. With raft-fsync no, that holds only for a
+ * single node, because a member of a cluster must then be replaced. */
+bool unsynced_keeps_syncs(const struct server *server);
 /* All is on the disk: after a clean stop; or, where everything is synced from now on, once the
  * recovery has synced what an earlier process had left. */
 void unsynced_end(void);

@@ -21,7 +21,7 @@ NO_DATABASE = "-NOPERM No permissions to access database"
 def node(directory):
     users = directory / "users.acl"
     users.write_text(USERS)
-    options = ["--aclfile", str(users), "--appendonly", "yes", "--appendfsync", "everysec"]
+    options = ["--aclfile", str(users), "--raft-fsync", "no"]
     with nodes.Cluster(build.SERVER, 1, options) as (single,):
         yield single
 
@@ -130,7 +130,7 @@ def test_database_rules(node):
 
 def test_lax_single_node(node):
     client = Connection(node)
-    expect([client.ask("SET a 1"), client.ask("WAITAOF 1 0 0")], ["+OK", [1, 0]], "WAITAOF under everysec")
+    expect([client.ask("SET a 1"), client.ask("WAITAOF 1 0 0")], ["+OK", [1, 0]], "WAITAOF with raft-fsync no")
     expect(client.ask("WAITAOF 1 1 1"), [1, 0], "it times out without other nodes")
     expect(client.ask("SHUTDOWN FAILOVER"), "-ERR SHUTDOWN FAILOVER is only supported in cluster mode.", "FAILOVER")
     client.send("SHUTDOWN", "SAFE")

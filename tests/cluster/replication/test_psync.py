@@ -274,7 +274,7 @@ def test_slow_transfers():
 @pytest.mark.full
 @pytest.mark.heavy
 def test_unsynced_restart():
-    with nodes.Cluster(build.SERVER, 1, ["--appendonly", "yes", "--appendfsync", "everysec"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, ["--raft-fsync", "no"]) as (node,):
         replid, offset = Stream(node).full_sync()
         for stop, reply in ((signal.SIGTERM, "+CONTINUE"), (signal.SIGKILL, "+FULLRESYNC")):
             node.process.send_signal(stop)

@@ -18,7 +18,7 @@ NOTICE = "were deleted or moved while this node was running"
 REFUSAL = "CLUSTERDOWN this node's data files were deleted: not executed"
 LAST_SPARE = "log-0000000004"
 SOON = ["--raft-unsealed-timeout", "200"]
-EVERYSEC = ["--appendonly", "yes", "--appendfsync", "everysec"]
+UNSYNCED = ["--raft-fsync", "no"]
 
 
 def delete(node, pattern="*"):
@@ -49,7 +49,7 @@ def expect_in_dump(path, value):
 
 
 @pytest.mark.smoke
-@pytest.mark.parametrize("pattern, arguments", [("*", []), ("*", EVERYSEC), ("node", []), ("log-*", EVERYSEC)])
+@pytest.mark.parametrize("pattern, arguments", [("*", []), ("*", UNSYNCED), ("node", []), ("log-*", UNSYNCED)])
 def test_single_node(pattern, arguments, directory):
     with web.cluster(build.SERVER, 1, [*SOON, *arguments]) as (node,):
         expect(node.do("SET", "a", "1"), "+OK", "SET")

@@ -11,7 +11,7 @@ from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact
 
-EVERYSEC = ["--appendonly", "yes", "--appendfsync", "everysec"]
+UNSYNCED = ["--raft-fsync", "no"]
 WRITES = 50
 BLOCK = 4096
 
@@ -44,20 +44,18 @@ def restart(node):
 @pytest.mark.smoke
 @pytest.mark.threaded
 def test_only_small_unsynced_writes():
-    with nodes.Cluster(build.SERVER, 1, ["--appendonly", "yes"]) as (node,):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
+        expect(inline_blocks(node, Connection(node)), 0, "synced writes")
+    with nodes.Cluster(build.SERVER, 1, UNSYNCED) as (node,):
         client = Connection(node)
-        for mode in ("everysec", "no"):
-            expect(inline_blocks(node, client), 0, "synced writes")
-            expect(client.do("CONFIG", "SET", "appendfsync", mode), "+OK", mode)
-            await_inline(node, client)
-            before = int(client.info("raft_log_appends"))
-            await_inline(node, client)
-            check(int(client.info("raft_log_appends")) >= before + WRITES, "INFO counts the writes")
-            expect(client.ask("CONFIG SET appendfsync always"), "+OK", "always")
+        await_inline(node, client)
+        before = int(client.info("raft_log_appends"))
+        await_inline(node, client)
+        check(int(client.info("raft_log_appends")) >= before + WRITES, "INFO counts the writes")
 
 
 def test_large_writes_use_the_thread():
-    with nodes.Cluster(build.SERVER, 1, EVERYSEC) as (node,):
+    with nodes.Cluster(build.SERVER, 1, UNSYNCED) as (node,):
         check(inline_blocks(node, Connection(node), "x" * 70_000) < WRITES, "the loop writes at most marks")
 
 
@@ -76,7 +74,7 @@ def test_loop_and_thread_take_turns(io_threads):
     def lists(client):
         return [client.do("LRANGE", f"list{number}", 0, -1) for number in range(4)]
 
-    with nodes.Cluster(build.SERVER, 1, [*EVERYSEC, "--io-threads", str(io_threads)]) as (node,):
+    with nodes.Cluster(build.SERVER, 1, [*UNSYNCED, "--io-threads", str(io_threads)]) as (node,):
         await_inline(node, Connection(node))
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             list(pool.map(write, range(4)))
@@ -99,7 +97,7 @@ def test_second_member_ends_it():
 def faulty_node(*arguments):
     if not build.has_http():
         pytest.skip("this build has no HTTP port")
-    return hanging.cluster(build.SERVER, build.preload("faulty_disk"), 1, [*EVERYSEC, *arguments])
+    return hanging.cluster(build.SERVER, build.preload("faulty_disk"), 1, [*UNSYNCED, *arguments])
 
 
 def count_until(client, condition, what):

@@ -66,8 +66,7 @@ def configure(node, keys):
         tls-ca-cert-file ca.crt
         raft-history 1h
         maxmemory 1gb
-        appendonly yes
-        appendfsync everysec
+        raft-fsync no
         """, encoding="utf-8")
     node.command.insert(1, str(config))
 

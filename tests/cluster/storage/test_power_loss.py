@@ -13,9 +13,7 @@ from harness.waits import await_fact
 
 pytestmark = pytest.mark.no_sanitizers
 
-EVERYSEC = ["--appendonly", "yes", "--appendfsync", "everysec"]
-MODES = {"everysec": EVERYSEC, "no": ["--appendonly", "yes", "--appendfsync", "no"],
-         "raft_fsync_no": ["--raft-fsync", "no"]}
+UNSYNCED = ["--raft-fsync", "no"]
 
 
 def single_node(*arguments):
@@ -51,7 +49,7 @@ def accepts(node, password):
 
 def test_unsynced_writes_are_lost():
     """Shows that these tests do cut the power."""
-    node = single_node(*EVERYSEC)
+    node = single_node(*UNSYNCED)
 
     def loses_writes():
         count = write_unsynced(start(node))
@@ -63,12 +61,37 @@ def test_unsynced_writes_are_lost():
     await_fact(loses_writes, "a power failure takes the last writes")
 
 
-@pytest.mark.parametrize("mode", [pytest.param("everysec", marks=pytest.mark.smoke), "no", "raft_fsync_no", "changed"])
-def test_power_loss_after_a_save(mode):
-    node = single_node(*MODES.get(mode, ["--appendonly", "yes"]))
+@pytest.mark.parametrize("value", ["everysec", "no"])
+def test_appendfsync_loses_nothing(value):
+    node = single_node("--appendonly", "yes", "--appendfsync", value)
+    count = write_unsynced(start(node))
+    lose_power(node)
+    expect(start(node).ask("GET counter"), count, "the acknowledged writes")
+
+
+@pytest.mark.parametrize("value", ["everysec", "no"])
+def test_power_loss_under_release_24(value):
+    """That release followed appendfsync."""
+    node = single_node("--appendonly", "yes", "--appendfsync", value)
+    program = node.command.index(build.SERVER)
+    node.command[program] = releases.server("0.24")
     client = start(node)
-    if mode == "changed":
-        expect(client.ask("CONFIG SET appendfsync everysec"), "+OK", "CONFIG SET")
+    saved = write_unsynced(client)
+    expect(client.ask("SAVE"), "+OK", "SAVE")
+    write_unsynced(client)
+    lose_power(node)
+    node.command[program] = build.SERVER
+    client = start(node)
+    check(int(client.ask("GET counter")) >= int(saved), "the synced writes")
+    count = write_unsynced(client)
+    lose_power(node)
+    expect(start(node).ask("GET counter"), count, "every write since the upgrade")
+
+
+@pytest.mark.smoke
+def test_power_loss_after_a_save():
+    node = single_node(*UNSYNCED)
+    client = start(node)
     count = write_unsynced(client)
     client.ask("BGSAVE")
     await_fact(lambda: client.info("rdb_saves") == "1" and client.info("rdb_bgsave_in_progress") == "0", "BGSAVE ends")
@@ -77,22 +100,18 @@ def test_power_loss_after_a_save(mode):
     check("Storage fault" not in node.log(), "the log reaches the snapshot")
 
 
-@pytest.mark.parametrize("commands", [["WAITAOF 1 0 0"], ["CONFIG SET appendfsync always", "SET other 1"]],
-                         ids=["waitaof", "always"])
-def test_power_loss_after_a_sync(commands):
+def test_power_loss_after_a_sync():
     """The event loop has made the writes, and another thread the sync."""
-    node = single_node(*EVERYSEC)
+    node = single_node(*UNSYNCED)
     client = start(node)
     count = write_unsynced(client)
-    for command in commands:
-        check(client.ask(command) in ("+OK", [1, 0]), command)
+    expect(client.ask("WAITAOF 1 0 0"), [1, 0], "WAITAOF")
     lose_power(node)
     expect(start(node).ask("GET counter"), count, "the synced writes")
 
 
-@pytest.mark.parametrize("mode", MODES)
-def test_power_loss_after_a_new_password(mode):
-    node = single_node(*MODES[mode], "--requirepass", "old")
+def test_power_loss_after_a_new_password():
+    node = single_node(*UNSYNCED, "--requirepass", "old")
     start(node)
     node.kill()
     node.command[-1] = "new"
@@ -102,11 +121,9 @@ def test_power_loss_after_a_new_password(mode):
     expect((accepts(node, "new"), accepts(node, "old")), (True, False), "the passwords that work")
 
 
-@pytest.mark.parametrize("mode, lines", [*((mode, "ACL DELUSER app") for mode in MODES),
-                                         ("everysec", "ACL SETUSER app off"),
-                                         ("everysec", "MULTI; ACL SETUSER app <secret; EXEC")])
-def test_power_loss_after_a_revocation(mode, lines):
-    node = single_node(*MODES[mode], "--user", "app", "on", ">secret", "~*", "+@all")
+@pytest.mark.parametrize("lines", ["ACL DELUSER app", "ACL SETUSER app off", "MULTI; ACL SETUSER app <secret; EXEC"])
+def test_power_loss_after_a_revocation(lines):
+    node = single_node(*UNSYNCED, "--user", "app", "on", ">secret", "~*", "+@all")
     client = start(node)
     write_unsynced(client)
     for line in lines.split("; "):
@@ -116,7 +133,7 @@ def test_power_loss_after_a_revocation(mode, lines):
 
 
 def test_power_loss_after_the_bootstrap():
-    node = single_node(*EVERYSEC, "--user", "app", "on", ">secret", "~*", "+@all")
+    node = single_node(*UNSYNCED, "--user", "app", "on", ">secret", "~*", "+@all")
     start(node)
     await_fact(lambda: "founding" not in pathlib.Path(node.directory, "access").read_text(), "the users are recorded")
     lose_power(node)
@@ -124,7 +141,7 @@ def test_power_loss_after_the_bootstrap():
 
 
 def test_power_loss_after_config_rewrite(tmp_path):
-    (tmp_path / "redis.conf").write_text("appendonly yes\nappendfsync everysec\nrequirepass old\n")
+    (tmp_path / "redis.conf").write_text("raft-fsync no\nrequirepass old\n")
     node = single_node()
     node.command.insert(node.command.index(build.SERVER) + 1, str(tmp_path / "redis.conf"))
     client = start(node)
@@ -137,7 +154,7 @@ def test_power_loss_after_config_rewrite(tmp_path):
 
 
 def test_snapshot_that_release_22_left_ahead_of_the_log(tmp_path):
-    node = single_node(*EVERYSEC, "--raft-peer-protocol", "22")
+    node = single_node(*UNSYNCED, "--raft-peer-protocol", "22")
     client = start(node)
     expect(client.ask("WAITAOF 1 0 0"), [1, 0], "the log is synced")
     first = shutil.copy(pathlib.Path(node.directory, "log-0000000001"), tmp_path)

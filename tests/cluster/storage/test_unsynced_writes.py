@@ -1,4 +1,4 @@
-"""What a write waits for: `appendfsync` at run time, WAITAOF, and overlapping writes on a slow disk."""
+"""What a write waits for: `appendfsync`, `raft-fsync`, WAITAOF, and overlapping writes on a slow disk."""
 import concurrent.futures
 
 import pytest
@@ -19,31 +19,35 @@ def syncs_for_writes(client):
 
 
 @pytest.mark.smoke
-def test_appendfsync_changes_at_run_time():
-    with nodes.Cluster(build.SERVER, 1, ["--appendonly", "yes"]) as (node,):
+@pytest.mark.parametrize("count", [1, 3])
+def test_every_appendfsync_value_syncs(count):
+    with nodes.Cluster(build.SERVER, count, ["--appendonly", "yes", "--appendfsync", "everysec"]) as members:
+        client = Connection(members.leader())
+        for shown, following in (("everysec", "no"), ("no", "always"), ("always", "always")):
+            expect(client.ask("CONFIG GET appendfsync")[1], shown, "the stored value")
+            expect(client.info("aof_fsync_policy"), "always", "the policy")
+            check(syncs_for_writes(client) >= (WRITES if count == 1 else WRITES // 4), f"{shown} syncs")
+            expect(client.do("CONFIG", "SET", "appendfsync", following), "+OK", following)
+
+
+def test_single_node_without_raft_fsync():
+    with nodes.Cluster(build.SERVER, 1, ["--raft-fsync", "no"]) as (node,):
         client = Connection(node)
-        values = ["everysec", "always", "no"]
-        for value in values:
-            expect(client.do("CONFIG", "SET", "appendfsync", value), "+OK", value)
-            expect(client.info("aof_fsync_policy"), value, "the value in effect")
-            expect(syncs_for_writes(client) >= WRITES, value == "always", f"with {value}, each write is synced")
-            expect(client.ask("WAITAOF 1 0 0"), [1, 0], "the writes are synced on request")
+        expect(client.info_fields("aof_enabled", "aof_fsync_policy"), ["1", "everysec"], "INFO")
+        check(syncs_for_writes(client) < WRITES, "not each write is synced")
+        expect(client.ask("WAITAOF 1 0 0"), [1, 0], "the writes are synced on request")
         client.do("INCR", "counter")
         node.kill()
         node.start()
         await_fact(node.has_logged_ready, "the node restarts")
-        expect(Connection(node).ask("GET counter"), str(len(values) * WRITES + 1), "a process crash loses nothing")
+        expect(Connection(node).ask("GET counter"), str(WRITES + 1), "a process crash loses nothing")
 
 
-@pytest.mark.parametrize("count, options", [(1, []), (3, ["--appendonly", "yes"])], ids=["default", "cluster"])
-def test_other_nodes_keep_syncing(count, options):
-    with nodes.Cluster(build.SERVER, count, options) as members:
+def test_member_without_raft_fsync():
+    with nodes.Cluster(build.SERVER, 3, ["--raft-fsync", "no"]) as members:
         client = Connection(members.leader())
-        expect(client.ask("CONFIG SET appendfsync everysec"), "+OK", "it is accepted")
-        expect(client.ask("CONFIG SET appendonly yes"), "+OK", "and so is this")
-        expect(client.ask("CONFIG GET appendfsync")[1], "everysec", "it is stored")
-        expect(client.info("aof_fsync_policy"), "always", "but without effect")
-        check(syncs_for_writes(client) > WRITES // 4, "writes are synced")
+        expect(client.info_fields("aof_enabled", "aof_fsync_policy"), ["0", "no"], "INFO")
+        check("raft-fsync is disabled" in client.ask("WAITAOF 1 0 0"), "a sync would not outlast a power failure")
 
 
 @pytest.mark.parametrize("lines, command, shown", [
@@ -88,7 +92,7 @@ def test_cache_on_a_slow_disk():
             return int(clients[0].info("raft_log_overlapped_appends")) > 100
 
         await_fact(overlaps, "the writes overlap")
-        await_fact(lambda: 'restart it with "appendonly yes" and "appendfsync everysec"' in node.log(), "the hint")
+        await_fact(lambda: 'restart it with "raft-fsync no"' in node.log(), "the hint")
         node.kill()
         node.start()
         await_fact(node.has_logged_ready, "the node restarts")

@@ -147,7 +147,7 @@ class Installation:
                  self.claim_arguments(shard)),
                 (has("standalone port") and self.has_gateway, self.gateway_arguments()),
                 (has("sentinel"), self.port_arguments("sentinel", SENTINEL)),
-                (has("unsynced"), ["--appendonly", "yes", "--appendfsync", ("everysec", "no")[self.seed % 2]]),
+                (has("unsynced"), ["--raft-fsync", "no"]),
                 (has("io-threads"), ["--io-threads", 2]),
                 (has("tls"), ["--tls-cluster", "yes", "--tls-ca-cert-file", f"{files}/ca.crt",
                               "--tls-cert-file", f"{files}/server.crt", "--tls-key-file", f"{files}/server.key"]),

@@ -30,7 +30,7 @@ CONFLICTS = {frozenset(pair) for pair in (
     ("migration", "no cluster mode"), ("migration", "one shard"),
     ("shards", "indexes"), ("shards", "feeds"), ("migration", "indexes"), ("migration", "feeds"),
     ("one node", "lost volume"),
-    *itertools.product(["unsynced"], ("three nodes", "witness", "lost volume")),  # appendfsync is for single nodes.
+    *itertools.product(["unsynced"], ("three nodes", "witness", "lost volume")),  # A member would be lost.
     *itertools.product(["unsynced"], UPGRADES),  # In old releases, a file may be ahead of an unsynced log.
     ("replica", "modules"), ("replica", "indexes"),  # Debian's Redis has no modules.
     *itertools.combinations(UPGRADES, 2), *itertools.combinations(MEMORY_MODES, 2),

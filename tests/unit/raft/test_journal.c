@@ -2436,38 +2436,9 @@ Test(journal, without_syncs_loses_an_end_and_nothing_else) {
     cr_expect_gt(lost, 0);
 }
 
-/* What was written before is synced with what comes behind it, also where a segment ends between
- * the two. */
-Test(journal, syncs_what_it_had_left_to_the_kernel_once_it_has_to) {
-    uint64_t changed_segment = 0;
-    for (uint64_t seed = 1; seed <= 60; seed++) {
-        struct node *node = node_create(seed);
-        node->config.sync = JOURNAL_SYNC_EVERYSEC;
-        cr_assert_eq(node_recover(node), JOURNAL_READY);
-        for (uint64_t i = 0; i < 1 + seed % 6; i++)
-            node_append(node, 1, 300);
-        node_run(node);
-        cr_expect_not(journal_is_synced(node->journal));
-        uint64_t segments = journal_figures(node->journal).segments;
-        journal_set_sync(node->journal, JOURNAL_SYNC_ALWAYS);
-        uint64_t number = node_persist(
-            node, &(struct change){.cut_after = UINT64_MAX, .entries = 1, .body_size = 300});
-        node_run(node);
-        changed_segment += journal_figures(node->journal).segments > segments;
-        cr_expect_eq(journal_persisted(node->journal), number);
-        cr_expect(journal_is_synced(node->journal));
-        simulated_disk_power_loss(node->disk);
-        node_drop(node);
-        cr_assert_eq(node_recover(node), JOURNAL_READY, "seed %llu: %s", (unsigned long long)seed,
-                     journal_problem(node->journal));
-        cr_expect_eq(node->recovered, node->last_index);
-        node_destroy(node);
-    }
-    cr_expect_gt(changed_segment, 0);
-}
-
-static struct node *node_on_slow_disk(uint64_t seed, struct simulated_disk_config disk) {
+static struct node *node_in_mode(uint64_t seed, struct simulated_disk_config disk, enum journal_sync sync) {
     struct node *node = node_create(seed);
+    node->config.sync = sync;
     node->config.segment_size_min = node->config.segment_size_max = 1 << 20;
     node->config.write_size = 0;
     node->overlaps = true;
@@ -2476,6 +2447,10 @@ static struct node *node_on_slow_disk(uint64_t seed, struct simulated_disk_confi
     node_append(node, 1, 100);
     node_rest(node);
     return node;
+}
+
+static struct node *node_on_slow_disk(uint64_t seed, struct simulated_disk_config disk) {
+    return node_in_mode(seed, disk, JOURNAL_SYNC_ALWAYS);
 }
 
 static const struct simulated_disk_config cloud_disk = {.delay_min_us = 1500, .delay_max_us = 2500};
@@ -2494,8 +2469,7 @@ static uint64_t write_steadily(struct node *node, uint32_t count) {
 }
 
 Test(journal, writes_do_not_wait_for_a_background_sync_until_it_is_late) {
-    struct node *node = node_on_slow_disk(1, cloud_disk);
-    journal_set_sync(node->journal, JOURNAL_SYNC_EVERYSEC);
+    struct node *node = node_in_mode(1, cloud_disk, JOURNAL_SYNC_EVERYSEC);
     cr_expect_leq(write_steadily(node, 50), 200);
     simulated_disk_configure(node->disk, &(struct simulated_disk_config){.delay_min_us = 3000000,
                                                                          .delay_max_us = 3000000});
@@ -2517,7 +2491,7 @@ Test(journal, writes_do_not_wait_for_a_background_sync_until_it_is_late) {
     node_destroy(node);
 }
 
-/* A node with `appendfsync everysec` whose next periodic sync is 450 ms away. */
+/* A node with `raft-fsync no` whose next periodic sync is 450 ms away. */
 static struct node *node_between_syncs(void) {
     struct node *node = node_create(1);
     node->config.segment_size_min = node->config.segment_size_max = 4 << 20;
@@ -2620,28 +2594,6 @@ Test(journal, starts_a_requested_sync_only_for_a_written_entry_that_none_covers)
     }
 }
 
-/* SAFETY 14: a single voter changes the mode before it sends its log to the first learner. */
-Test(journal, syncs_at_once_when_the_mode_becomes_always) {
-    struct node *node = node_between_syncs();
-    node_append(node, 1, 100);
-    node_run(node);
-    journal_set_sync(node->journal, JOURNAL_SYNC_ALWAYS);
-    node_pass(node, 0);
-    cr_expect_eq(journal_synced_index(node->journal), 2);
-    node_destroy(node);
-}
-
-/* The next segment's first mark will declare these writes durable. */
-Test(journal, syncs_the_writes_that_were_queued_while_the_mode_was_always) {
-    struct node *node = node_with_marked_log(1);
-    cr_expect(journal_is_synced(node->journal));
-    node_append(node, 1, 100);
-    journal_set_sync(node->journal, JOURNAL_SYNC_EVERYSEC);
-    node_run(node);
-    cr_expect_eq(journal_synced_index(node->journal), 6);
-    node_destroy(node);
-}
-
 Test(journal, a_truncation_lowers_the_synced_index_also_of_a_sync_in_flight) {
     struct node *node = node_between_syncs();
     node_append(node, 4, 100);
@@ -2662,15 +2614,13 @@ Test(journal, a_truncation_lowers_the_synced_index_also_of_a_sync_in_flight) {
     node_destroy(node);
 }
 
-Test(journal, a_requested_sync_survives_a_power_loss_while_the_mode_changes) {
+Test(journal, a_requested_sync_survives_a_power_loss) {
     for (uint64_t seed = 1; seed <= sized(20, 100); seed++) {
         struct random random;
         random_init(&random, seed);
-        struct node *node = node_on_slow_disk(seed, cloud_disk);
+        struct node *node = node_in_mode(seed, cloud_disk, (enum journal_sync)(seed % 2));
         uint64_t requested = 0, durable = 0;
         for (uint64_t steps = random_below(&random, 600); steps > 0; steps--) {
-            if (random_below(&random, 40) == 0)
-                journal_set_sync(node->journal, (enum journal_sync)random_below(&random, 2));
             node_append(node, 1, (uint32_t)random_below(&random, 6000));
             node_pass(node, random_below(&random, 1000));
             if (journal_is_synced(node->journal)) durable = journal_persisted(node->journal);

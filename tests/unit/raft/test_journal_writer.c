@@ -113,7 +113,7 @@ static struct fixture start_at_rest(struct journal_config config) {
 /* Entry 2 is written without a sync, and the periodic sync is far away. */
 static struct fixture start_unsynced(struct journal_config config) {
     struct fixture f = start_at_rest(config);
-    journal_set_sync(f.journal, JOURNAL_SYNC_EVERYSEC);
+    f.journal->config.sync = JOURNAL_SYNC_EVERYSEC;
     complete(&f, write_entry(&f, 10));
     return f;
 }
@@ -166,19 +166,6 @@ Test(journal_writer, begins_a_segment_only_after_the_background_sync) {
     cr_expect_eq(next_write(&f).number, 0);
     complete(&f, background);
     cr_expect_neq(next_write(&f).number, 0);
-    journal_destroy(f.journal);
-}
-
-Test(journal_writer, setting_the_same_mode_changes_nothing) {
-    struct fixture f = start_at_rest((struct journal_config){0});
-    append(&f, 10);
-    journal_set_sync(f.journal, JOURNAL_SYNC_ALWAYS);
-    cr_expect(journal_is_synced(f.journal));
-    complete_all(&f, 0);
-    journal_set_sync(f.journal, JOURNAL_SYNC_EVERYSEC);
-    append(&f, 10);
-    journal_set_sync(f.journal, JOURNAL_SYNC_EVERYSEC);
-    cr_expect_not(next_write(&f).sync);
     journal_destroy(f.journal);
 }
 
@@ -322,7 +309,6 @@ Test(journal_writer, closes_with_a_sync_and_then_one_synced_mark) {
     struct write sync = next_write(&f);
     cr_expect(sync.is_empty && sync.sync);
     cr_expect_eq(next_write(&f).number, 0);
-    journal_set_sync(f.journal, JOURNAL_SYNC_EVERYSEC);
     complete(&f, sync);
     struct write mark = next_write(&f);
     cr_expect(mark.sync && (mark.mark.flags & RECORD_MARK_CLOSED) != 0);
@@ -449,7 +435,7 @@ Test(journal_writer, measures_the_disk_only_by_small_synced_writes) {
 /* SAFETY 8: a synced write does not cover an unsynced one in another queue. */
 Test(journal_writer, overlaps_only_while_every_write_is_synced) {
     struct fixture f = start_slow((struct journal_config){0});
-    journal_set_sync(f.journal, JOURNAL_SYNC_EVERYSEC);
+    f.journal->config.sync = JOURNAL_SYNC_EVERYSEC;
     cr_expect_eq(journal_overlap_write_us(f.journal), 0);
     journal_destroy(f.journal);
 }
@@ -492,7 +478,7 @@ Test(journal_writer, pads_no_write_that_gains_nothing_or_has_no_room) {
 /* It has no mark, so a record in it would not be found. */
 Test(journal_writer, pads_no_write_that_only_syncs) {
     struct fixture f = start_padding((struct journal_config){0});
-    journal_set_sync(f.journal, JOURNAL_SYNC_EVERYSEC);
+    f.journal->config.sync = JOURNAL_SYNC_EVERYSEC;
     complete(&f, write_entry(&f, 10));
     struct write background = begin_background_sync(&f);
     journal_close(f.journal);

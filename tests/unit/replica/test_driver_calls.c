@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "base/memory.h"
+#include "raft/journal/journal_parts.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/replay.h"
 #include "src/replica/session/tracking.h"
@@ -235,20 +236,20 @@ Test(driver_calls, a_write_is_synced_only_after_the_disk_has_it, .init = begin_o
     cr_expect_not(replica_sync_through(replica, index));
 }
 
+static void never_sync(struct replica_config *config) {
+    config->sync = JOURNAL_SYNC_EVERYSEC;
+}
+
 Test(driver_calls, an_unsynced_single_node_seals_without_a_further_poll, .init = begin_one,
      .fini = end) {
     box_client_send(&box, client, "SET a 1\r\n");
     cr_expect_not(replica_has_batch_in_flight(replica));
     exchange("", "+OK\r\n");
-    replica_set_sync(replica, JOURNAL_SYNC_EVERYSEC);
+    replica->journal->config.sync = JOURNAL_SYNC_EVERYSEC;
     exchange("SET a 2\r\n", "+OK\r\n");
     box_client_send(&box, client, "SET a 3\r\n");
     cr_expect(replica_has_batch_in_flight(replica));
     exchange("", "+OK\r\n");
-}
-
-static void never_sync(struct replica_config *config) {
-    config->sync = config->sync_shared = JOURNAL_SYNC_EVERYSEC;
 }
 
 Test(driver_calls, a_peer_without_syncs_does_not_count, .init = begin_three, .fini = end) {

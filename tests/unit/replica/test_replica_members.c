@@ -116,47 +116,6 @@ Test(replica_members, a_new_node_keeps_the_versions_of_members_that_its_log_adds
     replica_box_clear(&box);
 }
 
-/* SAFETY 14: what a lone node acknowledged without a sync is synced before anybody joins. */
-Test(replica_members, a_node_that_was_alone_syncs_from_the_first_learner_on) {
-    struct replica_box box;
-    replica_box_init(&box, 1);
-    box.sync = JOURNAL_SYNC_EVERYSEC;
-    replica_box_start(&box);
-    write_some(&box, 1, 20);
-    struct journal *journal = replica_journal(box.replicas[1]);
-    cr_expect_not(journal_is_synced(journal));
-    struct replica_change change = add(&box, 2);
-    uint64_t index = raft_members_index(box.replicas[1]->raft);
-    uint64_t ticket = replica_change_members(box.replicas[1], &change, replica_box_moment(&box, 1));
-    while (raft_members_index(box.replicas[1]->raft) == index)
-        replica_box_run(&box, 100);
-    cr_expect(journal_is_synced(journal), "before the learner stands in the log");
-    while (replica_change_status(box.replicas[1], ticket).state == REPLICA_CHANGE_OPEN)
-        replica_box_run(&box, 10 * 1000);
-    replica_box_join(&box, 2, 1);
-    await_voter(&box, 2);
-    replica_box_kill(&box, 1);
-    replica_box_boot(&box, 1);
-    cr_assert(replica_box_settle(&box));
-    expect_total(&box, 2, "$2\r\n20\r\n");
-    replica_box_clear(&box);
-}
-
-Test(replica_members, a_single_node_changes_its_sync_mode_while_it_reads_its_log) {
-    struct replica_box box;
-    replica_box_init(&box, 1);
-    box.sync = JOURNAL_SYNC_EVERYSEC;
-    replica_box_start(&box);
-    replica_box_kill(&box, 1);
-    replica_box_boot(&box, 1);
-    cr_assert_null(box.replicas[1]->raft);
-    replica_set_sync(box.replicas[1], JOURNAL_SYNC_ALWAYS);
-    cr_assert(replica_box_settle(&box));
-    write_some(&box, 1, 20);
-    cr_expect(journal_is_synced(replica_journal(box.replicas[1])));
-    replica_box_clear(&box);
-}
-
 Test(replica_members, a_learner_that_does_not_answer_is_not_promoted) {
     struct replica_box box;
     uint32_t leader = replica_box_begin(&box, 3);

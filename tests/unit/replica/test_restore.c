@@ -374,7 +374,7 @@ Test(restore, a_restart_interrupts_it) {
     restore_all();
 }
 
-Test(restore, survives_a_power_loss_with_appendfsync_everysec) {
+Test(restore, survives_a_power_loss_without_raft_fsync) {
     box.replicas.sync = JOURNAL_SYNC_EVERYSEC;
     restart();
     restore_all();

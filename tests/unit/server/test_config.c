@@ -348,32 +348,6 @@ Test(config, refuses_by_client_what_a_file_may_say_without_effect, .init = begin
     buffer_clear(&error);
 }
 
-Test(config, syncs_always_unless_the_append_only_file_was_chosen) {
-    static const struct {
-        const char *text;
-        bool alone;
-        enum config_sync sync;
-    } cases[] = {
-        {"", true, CONFIG_SYNC_ALWAYS},
-        {"appendonly no\nappendfsync everysec", true, CONFIG_SYNC_ALWAYS}, /* Debian's file */
-        {"appendfsync no", true, CONFIG_SYNC_ALWAYS},
-        {"appendonly yes\nappendfsync everysec", true, CONFIG_SYNC_EACH_SECOND},
-        {"appendonly yes\nappendfsync no", true, CONFIG_SYNC_NEVER},
-        {"appendonly yes\nappendfsync no", false, CONFIG_SYNC_ALWAYS},
-        {"appendonly yes", true, CONFIG_SYNC_ALWAYS},
-        {"raft-fsync no", false, CONFIG_SYNC_NEVER},
-    };
-    struct buffer error = {0};
-    for (size_t i = 0; i < COUNT_OF(cases); i++) {
-        begin();
-        cr_expect_str_eq(read_text(cases[i].text, &error), "");
-        config_settle(&config, cases[i].alone);
-        cr_expect_eq(config_sync_in_effect(&config), cases[i].sync, "%s", cases[i].text);
-        end();
-    }
-    buffer_clear(&error);
-}
-
 /* A text that was broken in its middle carries the blanks of its second line. */
 Test(config, says_each_reason_in_one_line_without_gaps) {
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {

@@ -1,5 +1,6 @@
 /* test_remote_requests.c: how a shard answers a gateway's requests: unusual commands, stale
  * origins, and messages and log entries that no version writes. */
+#include "raft/journal/journal_parts.h"
 #include "src/replica/remote/all_keys.h"
 #include "storages/core/keyspace/waiters.h"
 #include "tests/unit/shards/remote_fixture.h"
@@ -362,7 +363,7 @@ Test(requests, a_repeated_request_opens_one_origin) {
 
 Test(requests, a_status_reports_the_copies_that_are_not_synced) {
     cr_expect(peer.status.copies == 1 && peer.status.synced_copies == 1);
-    replica_set_sync(target(), JOURNAL_SYNC_EVERYSEC);
+    target()->journal->config.sync = JOURNAL_SYNC_EVERYSEC;
     EXPECT(exchange(REMOTE_HELLO), "");
     cr_expect(peer.status.copies == 1 && peer.status.synced_copies == 0);
 }

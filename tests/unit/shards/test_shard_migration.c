@@ -199,17 +199,6 @@ Test(shard_migration, other_writes_stay_unsynced_with_lazy_fsync, .init = begin,
     cr_expect_not(is_synced(B));
 }
 
-Test(shard_migration, nothing_is_synced_without_raft_fsync, .init = begin, .fini = end) {
-    close_client();
-    box.groups[B].sync = JOURNAL_SYNC_EVERYSEC;
-    lose_power(B);
-    struct replica *target = shard_box_replica(&box, B);
-    target->config.sync_shared = JOURNAL_SYNC_EVERYSEC;
-    uint64_t synced = journal_synced_number(target->journal);
-    shard_box_migrate(&box, A, B, moving);
-    cr_expect_eq(journal_synced_number(target->journal), synced);
-}
-
 Test(shard_migration, staged_keys_survive_in_a_snapshot, .init = begin, .fini = end) {
     EXPECT(ask("SETRANGE {b}large 1000000 x\r\n"), ":1000001");
     stall_in(STEP_GIVEN);

@@ -20,12 +20,12 @@ bootstrap_plan_lib = static_library('bootstrap_plan', files('config/bootstrap_pl
 bootstrap_plan = declare_dependency(link_with: bootstrap_plan_lib, dependencies: [config, storages])
 
 durable_file_lib = static_library('durable_file', files('os/durable_file.c', 'os/file_access.c',
-    'os/open_file.c', 'os/text_file.c'), include_directories: root)
+    'os/clock.c', 'os/open_file.c', 'os/temporary_file.c', 'os/text_file.c'), include_directories: root)
 
 # The disk's threads; on its own so that its test links it alone.
 threads = dependency('threads')
 disk_lib = static_library('disk', files('disk/append_file.c', 'disk/disk.c', 'disk/zero_pacer.c',
-    'os/clock.c', 'os/log.c', 'os/log_queue.c', 'os/priority.c',
+    'os/log.c', 'os/log_queue.c', 'os/priority.c',
     'os/shrink.c', 'os/thread.c'), include_directories: root,
   dependencies: [threads])
 disk = declare_dependency(link_with: [disk_lib, durable_file_lib], include_directories: root,

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 
+#include "src/server/os/temporary_file.h"
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/logins.h"
 #include "src/server/busy.h"
@@ -263,6 +264,9 @@ static bool open_process(struct server *server, struct buffer *error) {
         server->disk = disk_open_null(&server->log);
     else if (disk_open(server->directory, &server->log, &server->disk, error) != ERROR_NONE)
         return false;
+    temporary_files_sweep(".");
+    temporary_files_sweep(CONFIG_STRING(&server->config, ACLFILE));
+    if (server->config_path.size > 0) temporary_files_sweep(server->config_path.data);
     log_start_thread(&server->log);
     server->history = history_create(server);
     server->volumes = volumes_create(server);

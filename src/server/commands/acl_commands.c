@@ -2,6 +2,7 @@
  *
  * SETUSER is on its way into the log here: passwords become digests, and RAFT USER stands there in
  * its place. */
+#include <sys/stat.h>
 #include <stdlib.h>
 
 #include "base/memory.h"
@@ -329,7 +330,9 @@ static void prepare_save(struct file_work *work, const struct command_call *call
 }
 
 static bool write_file(struct file_work *work) {
-    if (text_file_replace(work->path.data, buffer_bytes(&work->text), 0644)) return true;
+    struct stat old; /* The hashes are not for others, and a stricter mode stays. */
+    mode_t mode = stat(work->path.data, &old) == 0 ? old.st_mode & 0660 : 0660;
+    if (text_file_replace(work->path.data, buffer_bytes(&work->text), mode)) return true;
     buffer_append_format(&work->error, "%s", file_replace_error(work->path.data, NULL).text);
     return false;
 }

@@ -409,6 +409,20 @@ static void add_included_values(struct config *environment, const struct config 
     config_clear(&next);
 }
 
+static bool has_password(const struct config *config) {
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        if ((config_rows[id].flags & CONFIG_SECRET) == 0 || id == CONFIG_RENAME_COMMAND_ROW)
+            continue;
+        struct buffer value = {0};
+        config_print(config, id, &value);
+        buffer_append_byte(&value, '\0');
+        bool has_one = id == CONFIG_USER_ROW ? strpbrk(value.data, "#>") != NULL : value.size > 1;
+        buffer_clear(&value);
+        if (has_one) return true;
+    }
+    return false;
+}
+
 bool config_store(const struct config *config, const struct config_validator *validator,
                   const char *path, struct buffer *error) {
     struct buffer old = {0}, text = {0};
@@ -431,7 +445,7 @@ bool config_store(const struct config *config, const struct config_validator *va
         config_rewrite(config, &environment, lines, &text);
         config_clear(&environment);
         done = done && would_load(validator, buffer_bytes(&text), path, &wrong) &&
-               text_file_replace(path, buffer_bytes(&text), status.st_mode & 0777);
+               text_file_replace(path, buffer_bytes(&text), status.st_mode & (has_password(config) ? 0770 : 0777));
     }
     if (wrong.size > 0)
         buffer_append_format(error,

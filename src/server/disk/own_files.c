@@ -23,11 +23,10 @@ enum { HEAD_SIZE = 4096 };
 enum {
     STATE = 1 << 0,
     WITH_NEW = 1 << 1,   /* written as NAME.new (raft/types/disk.h) */
-    WITH_PID = 1 << 2,   /* written as NAME-PID.tmp (text_file.h) */
-    NEEDS_NODE = 1 << 3, /* created after `node`, and never left over without it */
-    FOLDER = 1 << 4,     /* may be the user's too: a node deletes only its own files in it */
-    SOCKET = 1 << 5,
-    RECORD = 1 << 6, /* if it is unreadable, its reader takes it for missing or corrupt */
+    NEEDS_NODE = 1 << 2, /* created after `node`, and never left over without it */
+    FOLDER = 1 << 3,     /* may be the user's too: a node deletes only its own files in it */
+    SOCKET = 1 << 4,
+    RECORD = 1 << 5, /* if it is unreadable, its reader takes it for missing or corrupt */
 };
 
 #define DIGITS_5 "[0-9][0-9][0-9][0-9][0-9]"
@@ -56,12 +55,12 @@ static const struct own_file {
     {SNAPSHOT_SET_ASIDE, STATE, "REDIS*"},
     {"damaged-" SEGMENT, STATE, "HAMOKLOG*"},
     {"known-dumps", RECORD | STATE | WITH_NEW, "hamok known-dumps *"},
-    {"access", RECORD | STATE | WITH_NEW | WITH_PID, ID "\n[0-9a-f-]*\n[0-9a-f-]*"},
+    {"access", RECORD | STATE | WITH_NEW, ID "\n[0-9a-f-]*\n[0-9a-f-]*"},
     {SKIPS_NAME, STATE | WITH_NEW, NULL},
     {MARKER_FILE_NAME, STATE, "[\1\2]*"},
-    {PROBE_FILE_NAME, STATE | WITH_PID, "node " ID "\n*"},
-    {BOOTSTRAP_FILE_NAME, STATE | WITH_PID, ID "\nusers *"},
-    {CONFIGURED_FILE_NAME, RECORD | STATE | WITH_NEW | WITH_PID, "\"cluster\" [0-9]*"},
+    {PROBE_FILE_NAME, STATE, "node " ID "\n*"},
+    {BOOTSTRAP_FILE_NAME, STATE, ID "\nusers *"},
+    {CONFIGURED_FILE_NAME, RECORD | STATE | WITH_NEW, "\"cluster\" [0-9]*"},
     {RECOVERED_FILE_NAME, STATE, "from node [0-9]* of cluster *"},
     {HISTORY_DIRECTORY, STATE | FOLDER, NULL},
     {"lock", 0, NULL},
@@ -84,12 +83,6 @@ static bool matches(const char *pattern, struct bytes text) {
 
 /* The flag for the suffix of a temporary name, which is removed from *name; otherwise 0. */
 static uint32_t take_suffix(struct bytes *name) {
-    const char *dash = strrchr(name->data, '-');
-    size_t digits = dash == NULL ? 0 : strspn(dash + 1, "0123456789");
-    if (digits > 0 && strcmp(dash + 1 + digits, ".tmp") == 0) {
-        name->size = (size_t)(dash - name->data);
-        return WITH_PID;
-    }
     if (!matches("*.new", *name)) return 0;
     name->size -= strlen(".new");
     return WITH_NEW;

@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "src/server/os/temporary_file.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/memory_usage.h"
@@ -19,7 +20,6 @@
 #include "storages/snapshot/rdb_write.h"
 
 enum { PIECE_SIZE = 1 << 20 };
-#define TEMPORARY_SUFFIX ".XXXXXX"
 
 static bool refuse(const char *name, const char *reason, struct buffer *error) {
     buffer_append_format(error, "can't write %s: %s", name, reason);
@@ -95,9 +95,10 @@ static bool write_rdb(int fd, const void *context, struct buffer *error) {
 
 bool export_file_replace(const struct export_file *file, export_producer *produce,
                          const void *context, struct buffer *error) {
-    char temporary[PATH_MAX + sizeof(TEMPORARY_SUFFIX)];
-    snprintf(temporary, sizeof(temporary), "%s" TEMPORARY_SUFFIX, file->path);
-    struct durable_file output = {.fd = mkostemp(temporary, O_CLOEXEC), .temporary = temporary};
+    char temporary[PATH_MAX];
+    temporary_files_sweep(file->path);
+    struct durable_file output = {temporary_file_create(file->path, ".tmp", 0600, temporary),
+                                  temporary};
     if (output.fd < 0) return refuse(file->path, file_replace_error(file->path, NULL).text, error);
     bool is_done = produce(output.fd, context, error) && durable_file_commit(&output, file->path);
     if (!is_done && error->size == 0)

@@ -121,13 +121,13 @@ bool durable_file_begin(struct durable_file *file, const char *temporary, mode_t
 
 bool durable_file_commit(struct durable_file *file, const char *path) {
     CHECK(file->temporary != NULL);
-    bool is_done = fsync(file->fd) == 0;
-    close_keeping_errno(file->fd); /* The directory may need the last free descriptor. */
-    file->fd = -1;
-    is_done = is_done && file_move(file->temporary, path);
-    if (!is_done) durable_file_discard(file);
-    file->temporary = NULL;
-    return is_done;
+    if (fsync(file->fd) != 0 || rename(file->temporary, path) != 0) {
+        durable_file_discard(file);
+        return false;
+    }
+    close(file->fd); /* The directory may need the last free descriptor. */
+    *file = (struct durable_file){.fd = -1};
+    return sync_parent(path);
 }
 
 void durable_file_discard(struct durable_file *file) {

@@ -54,7 +54,7 @@ struct durable_file {
 };
 
 bool durable_file_begin(struct durable_file *file, const char *temporary, mode_t mode) MUST_USE;
-/* Syncs the file, moves it to `path` and closes it. Discards it after a failure. */
+/* Syncs the file, renames it within its directory and closes it. Discards it after a failure. */
 bool durable_file_commit(struct durable_file *file, const char *path) MUST_USE;
 /* Closes and removes the file, if one is open. Preserves errno. */
 void durable_file_discard(struct durable_file *file);

@@ -5,6 +5,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "src/server/os/open_file.h"
+#include "src/server/os/temporary_file.h"
 #include "src/server/os/durable_file.h"
 
 enum { FILE_BYTES_MAX = 16 << 20 };
@@ -33,12 +35,11 @@ bool text_file_read(const char *path, struct buffer *text) {
 }
 
 bool text_file_replace(const char *path, struct bytes text, mode_t mode) {
-    struct buffer name = {0};
-    buffer_append_format(&name, "%s-%d.tmp", path, (int)getpid());
-    buffer_append_byte(&name, '\0');
-    bool done = durable_file_replace(path, text, name.data, mode);
-    int reason = errno;
-    buffer_clear(&name);
-    errno = reason;
+    char temporary[PATH_MAX];
+    temporary_files_sweep(path);
+    struct durable_file file = {temporary_file_create(path, ".tmp", mode, temporary), temporary};
+    if (file.fd < 0) return false;
+    bool done = write_all(file.fd, text) && durable_file_commit(&file, path);
+    durable_file_discard(&file);
     return done;
 }

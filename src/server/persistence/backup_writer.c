@@ -101,12 +101,12 @@ static bool set_time(struct backup_writer *backup, int fd) {
     return fd < 0 || futimens(fd, now) == 0;
 }
 
-/* A copy under a name that a start removes; as readable for others as Redis's. */
+/* A copy under a name that a start removes. */
 static bool make_copy(struct backup_writer *backup) {
     struct stat status;
     int from = open(backup->source, O_RDONLY | O_CLOEXEC);
     int to =
-        from < 0 ? -1 : open(backup->temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+        from < 0 ? -1 : open(backup->temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, DUMP_MODE);
     bool done =
         to >= 0 && fstat(from, &status) == 0 &&
         (ioctl(to, FICLONE, from) == 0 || copy_bytes(backup, from, to, (uint64_t)status.st_size)) &&

@@ -12,6 +12,9 @@
 
 #include "src/server/state/server_state.h"
 
+/* A dump has the data and the hashes of the passwords. The group may make backups of it. */
+enum { DUMP_MODE = 0660 };
+
 struct backup_writer;
 
 /* `ended` runs in the loop. saved_s: when the file was written, since 1970. */

@@ -3,12 +3,12 @@
 #include "src/server/persistence/saver.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "src/server/os/temporary_file.h"
 #include "base/memory.h"
 #include "src/replica/shards/cuts.h"
 #include "src/replica/state/availability.h"
@@ -70,6 +70,7 @@ struct saver {
 
     uint64_t save_index; /* the applied index when the save was requested */
     struct rescue rescue;
+    int temporary; /* with raft-log no: holds the lock on the file of a save; otherwise -1 */
 };
 
 /* --- snapshots -------------------------------------------------------------------------------- */
@@ -93,10 +94,15 @@ static bool open_without_snapshot(struct saver *saver) {
         (void)snprintf(saver->name, sizeof(saver->name), "%s", saver->rescue.path);
         return fd >= 0;
     }
-    (void)snprintf(saver->name, sizeof(saver->name), "temp-%.16s.rdb", server->run_id);
-    int fd = open(saver->name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
-    if (fd >= 0) close(fd);
-    return fd >= 0;
+    char path[PATH_MAX];
+    saver->temporary = temporary_file_create(".", ".rdb", DUMP_MODE, path);
+    (void)snprintf(saver->name, sizeof(saver->name), "%.*s", DISK_NAME_SIZE - 1, path);
+    return saver->temporary >= 0;
+}
+
+static void close_temporary(struct saver *saver) {
+    if (saver->temporary >= 0) close(saver->temporary);
+    saver->temporary = -1;
 }
 
 /* Otherwise the replica removes the file. */
@@ -105,6 +111,7 @@ static void discard_without_snapshot(struct saver *saver) {
         set_rescue_file(&saver->rescue, -1, 0);
     else
         unlink(saver->name);
+    close_temporary(saver);
 }
 
 static void report_written(struct saver *saver, enum error error, uint64_t size) {
@@ -253,6 +260,7 @@ static void forget_save(struct saver *saver) {
 
 static void on_dumped(void *context, enum error error, uint64_t saved_s) {
     struct saver *saver = context;
+    close_temporary(saver);
     if (error == ERROR_CANCELLED) {
         forget_save(saver);
         return;
@@ -374,11 +382,12 @@ static void tend_cut(struct saver *saver, enum error obstacle) {
 
 /* The data directory itself may be gone. */
 static int open_unlinked_file(void) {
-    char names[][sizeof(P_tmpdir "/hamok-XXXXXX")] = {"hamok-XXXXXX", P_tmpdir "/hamok-XXXXXX"};
-    for (size_t i = 0; i < COUNT_OF(names); i++) {
-        int fd = mkostemp(names[i], O_CLOEXEC);
+    static const char *const directories[] = {"./", P_tmpdir "/"};
+    for (size_t i = 0; i < COUNT_OF(directories); i++) {
+        char path[PATH_MAX];
+        int fd = temporary_file_create(directories[i], ".tmp", 0600, path);
         if (fd < 0) continue;
-        unlink(names[i]);
+        unlink(path);
         return fd;
     }
     return -1;
@@ -662,7 +671,7 @@ static void on_scribe(struct ev_loop *loop, struct ev_async *watcher, int events
 struct saver *saver_create(struct server *server) {
     struct saver *saver = memory_allocate_zeroed(sizeof(*saver));
     saver->server = server;
-    saver->rescue.fd = -1;
+    saver->rescue.fd = saver->temporary = -1;
     ev_async_init(&saver->watcher, on_scribe);
     saver->watcher.data = saver;
     ev_async_start(server->loop, &saver->watcher);
@@ -685,6 +694,7 @@ void saver_destroy(struct saver *saver) {
         if (!saver->is_in_memory) unlink(saver->name);
     }
     if (saver->rescue.fd >= 0) close(saver->rescue.fd);
+    close_temporary(saver);
     thread_join_released();
     ev_async_stop(saver->server->loop, &saver->watcher);
     memory_release(saver);

@@ -14,6 +14,7 @@ raft_sources = files(
   'journal/sector_stamps.c',
   'journal/journal_clearing.c',
   'journal/journal_creation.c',
+  'journal/journal_erasing.c',
   'journal/journal_fetch.c',
   'journal/journal_pieces.c',
   'journal/journal_reader.c',

@@ -190,6 +190,13 @@ bool journal_can_compact(const struct journal *journal, uint64_t index);
  * least, are to stay. */
 uint64_t journal_index_before(const struct journal *journal, uint64_t bytes);
 
+/* Begins to remove all entries so far from the log's files, including the spares. It ends after
+ * journal_compact() with journal_erased_index(), which is UINT64_MAX until it is known. A
+ * truncation can lower it. */
+void journal_erase(struct journal *journal);
+uint64_t journal_erased_index(const struct journal *journal);
+bool journal_is_erasing(const struct journal *journal);
+
 uint64_t journal_last_index(const struct journal *journal); /* written or queued */
 /* Bytes of the segments that hold the log: what compaction is to keep small. */
 uint64_t journal_log_bytes(const struct journal *journal);

@@ -7,8 +7,6 @@
 
 #include "raft/journal/journal_parts.h"
 
-#define SET_ASIDE_PREFIX "damaged-"
-
 uint32_t journal_next_segment(const struct journal *journal, uint32_t segment) {
     do
         segment++;
@@ -161,7 +159,7 @@ const struct disk_request *clearing_next_request(struct journal *journal) {
     char name[DISK_NAME_SIZE];
     segment_name(name, segment->sequence);
     if (call->call == DISK_RENAME)
-        snprintf(call->target, sizeof(call->target), SET_ASIDE_PREFIX "log-%010llu",
+        snprintf(call->target, sizeof(call->target), SEGMENT_SET_ASIDE_PREFIX "log-%010llu",
                  (unsigned long long)segment->sequence);
     journal_want(journal, &clearing->request, JOURNAL_REQUEST_CLEAR, name);
     return journal_take(&clearing->request);

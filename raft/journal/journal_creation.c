@@ -102,6 +102,7 @@ static uint32_t spares_kept(const struct journal *journal) {
 
 /* The void segment whose file the next one can have; false: there is none. */
 static bool find_reusable(const struct journal *journal, uint32_t *old) {
+    if (journal->erasing.is_on) return false;
     if (!clearing_offers(journal, old) || count_spares(journal) >= spares_kept(journal))
         return false;
     if (count_spares(journal) >= JOURNAL_SPARES && !has_space_for_extra_spare(journal))
@@ -189,6 +190,7 @@ void creation_completed(struct journal *journal, const struct disk_completion *c
     if (completion->error == ERROR_NONE) {
         journal->finished++;
         journal->segments[creation->segment].exists = true;
+        journal->segments[creation->segment].is_blank = !creation->reuses;
         journal->clearing.pending += journal->segments[creation->segment].is_void;
         creation->retry.was_refused = false;
         if (creation->reuses) clearing_reused(journal, creation->old);

@@ -9,6 +9,7 @@
  *   journal_pieces.c    an entry out of its pieces, whole or as a stub
  *   journal_recovery.c  the start: replay, torn tail or damage
  *   journal_fetch.c     old entries for slow peers
+ *   journal_erasing.c   an erasure: no file keeps an old entry
  *   journal_clearing.c  compaction; segments that are void leave the directory */
 #pragma once
 
@@ -64,6 +65,7 @@ struct journal_segment {
     bool is_void, is_set_aside; /* no part of the log any more: on its way out, or gone */
     bool is_gone;               /* and it will not be made again */
     bool is_unfit;              /* its file was to be used again, and that failed */
+    bool is_blank;              /* this process has made its file of zeros */
     /* Found in its header by the recovery. */
     uint8_t flags; /* of its first mark */
     enum error head_error;
@@ -224,6 +226,8 @@ void writer_clear(struct journal_writer *writer);
 /* The log goes on in a new segment, whose mark has these flags: RESTART (behind the position) or
  * SALVAGE (behind its end). */
 void writer_restart(struct journal *journal, const struct raft_position *position, uint8_t flags);
+/* The log continues in the next segment, although this one is not full. */
+void writer_leave_segment(struct journal *journal);
 const struct disk_request *writer_next_request(struct journal *journal);
 void writer_completed(struct journal *journal, const struct disk_completion *completion);
 void writer_tick(struct journal *journal);
@@ -430,6 +434,11 @@ struct journal_shrinking {
     struct journal_request request;
 };
 
+struct journal_erasing {
+    bool is_on;
+    uint32_t segment; /* the log is to begin there; 0: the spares are not blank yet */
+};
+
 struct journal {
     struct journal_config config;
     struct segment_owner owner;
@@ -461,6 +470,7 @@ struct journal {
     struct journal_recovery recovery;
     struct journal_fetches fetches;
     struct journal_clearing clearing;
+    struct journal_erasing erasing;
     struct journal_figures figures;
     uint64_t finished; /* writes, vote files and segments */
 };
@@ -476,6 +486,8 @@ bool creation_has_new_chance(const struct journal *journal);
 struct disk_request journal_create_call(const struct journal *journal,
                                         const struct journal_segment *segment, char *header,
                                         const struct bytes *span);
+
+void erasing_continue(struct journal *journal);
 
 const struct disk_request *shrinking_next_request(struct journal *journal);
 void shrinking_completed(struct journal *journal, const struct disk_completion *completion);

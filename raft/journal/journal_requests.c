@@ -102,6 +102,7 @@ const struct disk_request *journal_take(struct journal_request *request) {
 const struct disk_request *journal_next_request(struct journal *journal) {
     if (journal->config.stores_nothing) return NULL;
     if (journal->state != JOURNAL_RECOVERING && journal->state != JOURNAL_READY) return NULL;
+    if (UNLIKELY(journal->erasing.is_on)) erasing_continue(journal);
     const struct disk_request *request = journal_take(&journal->vote.request);
     if (request == NULL) request = writer_next_request(journal);
     if (request == NULL) request = journal_take(&journal->syncing.request);

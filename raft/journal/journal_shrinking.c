@@ -33,17 +33,20 @@ static void resize_planned(struct journal *journal) {
     }
 }
 
-/* Finds the last spare that is too large, and the size that it should have. */
-static bool find_oversized(const struct journal *journal, uint32_t *found, uint64_t *size) {
+/* Finds the last spare that is too large or must be erased, and the size that it should have. */
+static bool find_replaceable(const struct journal *journal, uint32_t *found, uint64_t *size) {
     bool is_over = journal_file_bytes(journal) > journal->limits.files_max;
     uint64_t spare_bytes = journal->limits.spare_bytes;
     is_over |= spare_bytes != 0 && journal_spare_bytes(journal) > spare_bytes + spare_bytes / 2;
     for (uint32_t i = journal_segments_made(journal); i-- > journal->writer.segment + 1;) {
         bool is_optional = i > journal->writer.segment + JOURNAL_SPARES;
-        *size = is_over && is_optional ? journal->config.segment_size_min
-                                       : journal->limits.segment_size;
+        const struct journal_segment *spare = &journal->segments[i];
+        bool is_erased = journal->erasing.is_on && !spare->is_blank;
+        *size = (is_over || is_erased) && is_optional ? journal->config.segment_size_min
+                                                      : journal->limits.segment_size;
+        if (*size > spare->file_size) *size = spare->file_size;
         *found = i;
-        if (journal->segments[i].file_size > *size * (is_over ? 1 : OVERSIZE_FACTOR)) return true;
+        if (is_erased || spare->file_size > *size * (is_over ? 1 : OVERSIZE_FACTOR)) return true;
     }
     return false;
 }
@@ -57,7 +60,7 @@ void journal_set_limits(struct journal *journal, const struct journal_limits *li
     uint32_t segment;
     uint64_t size;
     if (!journal->shrinking.request.is_open)
-        journal->shrinking.is_wanted = find_oversized(journal, &segment, &size);
+        journal->shrinking.is_wanted = find_replaceable(journal, &segment, &size);
 }
 
 bool journal_is_releasing_space(const struct journal *journal) {
@@ -74,7 +77,7 @@ const struct disk_request *shrinking_next_request(struct journal *journal) {
     if (LIKELY(!shrinking->is_wanted) || journal->state != JOURNAL_READY) return NULL;
     if (shrinking->request.is_open || shrinking->retry.is_due_later) return NULL;
     uint64_t size;
-    shrinking->is_wanted = find_oversized(journal, &shrinking->segment, &size);
+    shrinking->is_wanted = find_replaceable(journal, &shrinking->segment, &size);
     if (!shrinking->is_wanted) return NULL;
 
     /* The new file needs space before the old one is released. */
@@ -96,6 +99,7 @@ void shrinking_completed(struct journal *journal, const struct disk_completion *
     shrinking->request.is_open = false;
     if (completion->error == ERROR_NONE) {
         shrinking->refusals = 0;
+        journal->segments[shrinking->segment].is_blank = true;
         creation_retry_now(journal);
         journal->finished++;
         journal->figures.shrunk++;

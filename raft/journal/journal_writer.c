@@ -143,6 +143,14 @@ static void next_segment(struct journal *journal) {
     if (writer->segment == journal->segment_count) journal_plan_segment(journal);
 }
 
+void writer_leave_segment(struct journal *journal) {
+    /* Only the last segment of the log may be without a record. */
+    if (journal->writer.offset == SEGMENT_HEADER_SIZE) write_begin_marked(journal);
+    next_segment(journal);
+    journal->writer.segments_filled--; /* It is no reason for more spares. */
+    write_begin_marked(journal)->sync = true;
+}
+
 static bool can_grow(const struct journal *journal, const struct journal_write *write) {
     return write != NULL && write == journal->writer.last && journal->writer.waiting != NULL &&
            !write->is_empty && write->place.segment == journal->writer.segment &&

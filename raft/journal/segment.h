@@ -48,6 +48,7 @@ bool segment_name_read(const char *name, uint64_t *sequence);
 /* "log-0000000001.new": a segment that is being made, or was when the node crashed. */
 bool segment_name_is_temporary(const char *name);
 
+#define SEGMENT_SET_ASIDE_PREFIX "damaged-"
 #define VOTE_NAME "vote"
 #define VOTE_COPY_NAME "vote.copy"
 

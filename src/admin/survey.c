@@ -22,11 +22,11 @@ static const char *const *const requests[] = {
     [STEP_STATUS] = WORDS("RAFT", "STATUS"),
     /* Node settings that should be equal, and the ports for answer_route(). None is a secret.
      * maxmemory is not compared, because a percentage gives each machine its own value. */
-    [STEP_SETTINGS] = WORDS(
-        "CONFIG", "GET", "client-output-buffer-limit", "maxclients",
-        "maxmemory-clients", "min-replicas-to-write", "port-mode", "raft-fsync", "raft-history",
-        "raft-read-mode", "replica-serve-stale-data", "save", "sentinel-master-name", "timeout",
-        "tls-auth-clients", "cluster-client-port", "standalone-port", "tls-port"),
+    [STEP_SETTINGS] =
+        WORDS("CONFIG", "GET", "client-output-buffer-limit", "maxclients", "maxmemory-clients",
+              "min-replicas-to-write", "port-mode", "raft-fsync", "raft-history", "raft-read-mode",
+              "replica-serve-stale-data", "save", "sentinel-master-name", "timeout",
+              "tls-auth-clients", "cluster-client-port", "standalone-port", "tls-port"),
     [STEP_CLUSTER_NODES] = WORDS("CLUSTER", "NODES"),
 };
 

@@ -242,6 +242,7 @@ static bool complete_own_request(struct replica *replica,
     }
     if (slot == SLOT_SPACE) {
         disk_space_listed(replica, completion);
+        erasure_listed(replica, completion);
         return true;
     }
     if (slot == SLOT_SKIPS) {

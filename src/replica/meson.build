@@ -157,6 +157,7 @@ replica_sources = files(
   'snapshot/catch_up_rate.c',
   'snapshot/compaction.c',
   'snapshot/disk_space.c',
+  'snapshot/erasure.c',
   'snapshot/open_log.c',
   'snapshot/repair.c',
   'snapshot/rollback.c',

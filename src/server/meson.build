@@ -274,6 +274,7 @@ server_sources = files(
   'persistence/recovery_files.c',
   'persistence/restore.c',
   'persistence/saver.c',
+  'persistence/shrink_watch.c',
   'persistence/snapshot_thread.c',
   'persistence/unsynced.c',
   'persistence/verifier.c',

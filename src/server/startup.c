@@ -3,7 +3,6 @@
 
 #include <errno.h>
 
-#include "src/server/os/temporary_file.h"
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/logins.h"
 #include "src/server/busy.h"
@@ -41,6 +40,7 @@
 #include "src/server/net/credentials.h"
 #include "src/server/net/tls_worker.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/os/temporary_file.h"
 #include "src/server/os/thread.h"
 #include "src/server/peer/frame.h"
 #include "src/server/peer/watchdog.h"

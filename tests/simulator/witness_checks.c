@@ -53,7 +53,7 @@ void witness_checks_tend(struct world *world, struct node *node) {
     /* RAFT SNAPSHOT asks for a read index even if no data node leads. */
     bool follows_witness = world->nodes[raft_leader(replica_raft(node->replica))].is_witness;
     if (world_chance(world, follows_witness ? 20 : node->is_witness))
-        replica_snapshot_ask(node->replica);
+        (world->options->seed % 5 == 3 ? replica_erase : replica_snapshot_ask)(node->replica);
 }
 
 /* --- after each step ------------------------------------------------------------------------ */

@@ -10,8 +10,7 @@
 enum { NOTICE_LIFETIME_US = 10 * 1000 * 1000 };
 
 void replica_tell_unsynced(struct replica *replica, uint32_t peer) {
-    if (replica->config.sync == JOURNAL_SYNC_ALWAYS || peer == replica->config.raft.id)
-        return;
+    if (replica->config.sync == JOURNAL_SYNC_ALWAYS || peer == replica->config.raft.id) return;
     replica_send(replica, packet_create(peer, false, PACKET_UNSYNCED), 0);
 }
 

@@ -18,6 +18,8 @@ static uint64_t index_to_cut(const struct replica *replica) {
     bool cuts_out = replica->unreadable_index > 0 && covered >= replica->unreadable_index;
     if (cuts_out) return covered; /* What can't be read is of no use to anybody. */
     uint64_t spare = disk_space_compaction_limit(replica);
+    uint64_t erased = erasure_compaction_index(replica);
+    if (spare < erased) spare = erased;
     return covered < spare ? covered : spare;
 }
 
@@ -40,7 +42,8 @@ void snapshots_compact_log(struct replica *replica) {
     if (!grew || replica->stopping) return;
     snapshots->looked_bytes = snapshots->log_bytes;
     uint64_t index = index_to_cut(replica);
-    if (index <= raft_base_index(replica->raft)) return;
+    /* An erasure also removes a segment without entries, whose file may have been reused. */
+    if (index <= raft_base_index(replica->raft) && !replica_is_erasing(replica)) return;
     journal_compact(replica->journal, index);
     uint64_t start = journal_start(replica->journal).index;
     if (start <= raft_base_index(replica->raft)) return;

@@ -92,6 +92,13 @@ void replica_snapshots_look(struct replica *replica);
 void snapshots_withhold_foreign_scripts(struct replica *replica);
 void snapshots_compact_log(struct replica *replica);
 
+/* --- erasure.c -------------------------------------------------------------------------------- */
+void erasure_tend(struct replica *replica);
+/* The log up to this index is retained for no follower. */
+uint64_t erasure_compaction_index(const struct replica *replica);
+/* Takes the result of each LIST of SLOT_SPACE. */
+void erasure_listed(struct replica *replica, const struct disk_completion *completion);
+
 /* --- snapshot_send.c -------------------------------------------------------------------------- */
 enum error replica_snapshot_asked(struct replica *replica, uint32_t from,
                                   struct bytes body) MUST_USE;

@@ -30,6 +30,11 @@ static double part_of_limit(const struct replica *replica) {
     return rank < members->count ? (double)rank / members->count : 1;
 }
 
+/* A mistaken flush can be undone only until the next snapshot. */
+static bool holds_flush(const struct snapshots *snapshots) {
+    return snapshots->flush_index > snapshots->position.index;
+}
+
 /* Whether the log behind the last snapshot is longer than this share of what it may be. */
 static bool log_exceeds(const struct replica *replica, double share) {
     const struct snapshots *snapshots = &replica->snapshots;
@@ -38,9 +43,9 @@ static bool log_exceeds(const struct replica *replica, double share) {
     uint64_t limit = snapshots->size / 100 * limits->log_ratio;
     if (limit < limits->log_min) limit = limits->log_min;
     uint64_t scaled = 2 * replica->disk_space.budget.scale;
-    /* A mistaken flush can be undone only until the next snapshot. A witness sees no flush, and
-     * would make a data node write one. It still fetches some of those that they write anyway. */
-    bool waits = snapshots->flush_index > snapshots->position.index || replica->config.is_witness;
+    /* A witness sees no flush, and would make a data node write a snapshot. It still fetches some
+     * of those that they write anyway. */
+    bool waits = holds_flush(snapshots) || replica->config.is_witness;
     if (waits || scaled > limits->busy_log_min) scaled = limits->busy_log_min;
     if (limit < scaled) limit = scaled;
     uint64_t affordable = replica->disk_space.budget.snapshot_after;
@@ -83,7 +88,7 @@ static bool waits_for_migration(const struct replica *replica) {
            !log_exceeds(replica, share_max) && !replay_exceeds(replica, share_max);
 }
 
-static bool log_has_grown(const struct replica *replica) {
+static bool log_needs_snapshot(const struct replica *replica) {
     const struct disk_space *space = &replica->disk_space;
     /* The snapshot may need the space that is about to be released. */
     if (space->needs_compaction && journal_is_releasing_space(replica->journal)) return false;
@@ -91,7 +96,8 @@ static bool log_has_grown(const struct replica *replica) {
     /* The file in transfer would have to be kept beside the new one, or be sent again. */
     if (replica_sender_is_busy(replica) && !journal_is_full(replica->journal)) return false;
     double share = part_of_limit(replica);
-    return (log_exceeds(replica, share) || replay_exceeds(replica, share)) &&
+    bool has_shrunk = replica->snapshots.has_shrunk && !holds_flush(&replica->snapshots);
+    return (has_shrunk || log_exceeds(replica, share) || replay_exceeds(replica, share)) &&
            !waits_for_migration(replica);
 }
 
@@ -144,8 +150,12 @@ bool replica_snapshot_is_due(const struct replica *replica) {
     if (!may_become_due(replica)) return false;
     if (snapshots->asked_for) return snapshots_request_is_due(replica);
     if (replica->config.is_memory_only) return false;
-    bool is_wanted = log_has_grown(replica) || snapshots->is_unsure || snapshots->is_wanted;
+    bool is_wanted = log_needs_snapshot(replica) || snapshots->is_unsure || snapshots->is_wanted;
     return is_wanted && replica->now.now_us >= snapshots->retry_us;
+}
+
+void replica_snapshot_note_shrink(struct replica *replica, bool has_shrunk) {
+    replica->snapshots.has_shrunk = has_shrunk;
 }
 
 void replica_snapshot_ask(struct replica *replica) {

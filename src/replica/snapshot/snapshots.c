@@ -395,6 +395,7 @@ void replica_snapshots_tend(struct replica *replica) {
     tell_core(replica);
     disk_space_tend(replica);
     snapshots_withhold_foreign_scripts(replica);
+    erasure_tend(replica);
     snapshots_compact_log(replica);
 }
 

@@ -607,6 +607,12 @@ struct replica_snapshot_status replica_snapshot_status(const struct replica *rep
 void replica_snapshot_ask(struct replica *replica);
 /* Takes back one such request whose snapshot has not begun. */
 void replica_snapshot_withdraw(struct replica *replica);
+/* While the data is much smaller than a replay would make it, a snapshot is due. */
+void replica_snapshot_note_shrink(struct replica *replica, bool has_shrunk);
+/* Begins to remove from this node's log and snapshots all values whose deletion is committed, or
+ * begins again. It needs a leader, and continues until a snapshot succeeds. */
+void replica_erase(struct replica *replica);
+bool replica_is_erasing(const struct replica *replica);
 bool replica_snapshot_is_due(const struct replica *replica);
 /* Requires that one is due, or: a running node that has applied something, in phase IDLE. */
 struct snapshot_writer *replica_snapshot_begin(struct replica *replica,

@@ -84,6 +84,21 @@ struct snapshot_file {
 };
 
 /* snapshot.rdb and what becomes it (snapshots.c). */
+/* erasure.c: what it is waiting for. */
+enum erasure_phase {
+    ERASURE_NONE,
+    ERASURE_BARRIER,    /* the deletions that were committed before it began are applied */
+    ERASURE_SEGMENT,    /* the log is in a blank segment, and all entries before that are applied */
+    ERASURE_SNAPSHOT,   /* a snapshot covers them, and the followers have them */
+    ERASURE_COMPACTION, /* their segments are gone */
+    ERASURE_REMOVAL,    /* older snapshots and corrupt files are gone */
+    ERASURE_LISTING,
+};
+struct erasure {
+    enum erasure_phase phase;
+    uint64_t barrier, snapshots_made, until_us;
+};
+
 struct snapshots {
     enum replica_snapshot_phase phase;
     struct own_request requests[OWN_SLOTS];
@@ -140,6 +155,8 @@ struct snapshots {
     uint64_t retry_us;       /* not before that, after a failure */
     enum error last_error;
     uint64_t made, failed;
+    bool has_shrunk; /* replica_snapshot_note_shrink() */
+    struct erasure erasure;
 
     /* Temporary files that nobody wants any more: to be removed. */
     char leftovers[SNAPSHOT_LEFTOVERS_MAX][DISK_NAME_SIZE];

@@ -2,8 +2,8 @@
  *
  * SETUSER is on its way into the log here: passwords become digests, and RAFT USER stands there in
  * its place. */
-#include <sys/stat.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "base/memory.h"
 #include "base/number.h"

@@ -9,6 +9,7 @@
 #include "src/server/commands/commands.h"
 #include "src/server/persistence/last_run.h"
 #include "src/server/persistence/saver.h"
+#include "src/server/search/graph_files.h"
 #include "storages/core/cluster/shard_state.h"
 
 /* A standalone client sees the keys of all shards, so it would take this node's dump for a backup
@@ -111,20 +112,23 @@ static void run_lastsave(struct command_call *call) {
     reply_integer(call->reply, (int64_t)saver_figures(call_server(call)->saver)->last_save_s);
 }
 
-/* What stands for the append-only file is the Raft log: a snapshot takes the place of what it has.
- */
+/* The Raft log takes the place of the append-only file. */
 static void run_bgrewriteaof(struct command_call *call) {
-    struct replica *replica = call_server(call)->replica;
+    struct server *server = call_server(call);
     if (commands_refuse_if_memory_only(call, "use BGSAVE to write a dump")) return;
-    if (saver_is_rewriting(call_server(call)->saver)) {
+    bool is_saving = saver_is_saving(server->saver);
+    if (saver_is_erasing(server->saver) && !is_saving) {
         reply_error(call->reply, "ERR Background append only file rewriting already in progress");
         return;
     }
-    bool waits = call->in_group || saver_is_saving(call_server(call)->saver);
-    if (replica_applied_index(replica) > 0) replica_snapshot_ask(replica);
-    last_run_warn_of_aof(call_server(call));
-    reply_simple(call->reply, waits ? "Background append only file rewriting scheduled"
-                                    : "Background append only file rewriting started");
+    if (replica_applied_index(server->replica) > 0) {
+        replica_erase(server->replica);
+        graph_files_erase(server->graph_files);
+    }
+    last_run_warn_of_aof(server);
+    reply_simple(call->reply, call->in_group || is_saving
+                                  ? "Background append only file rewriting scheduled"
+                                  : "Background append only file rewriting started");
 }
 
 static const struct command save_commands[] = {
@@ -176,7 +180,7 @@ static const struct command save_commands[] = {
      .group = "server",
      .since = "1.0.0",
      .complexity = "O(1) until the reply, then O(N) for the N bytes of all data",
-     .summary = "Start a snapshot, which compacts this node's Raft log"},
+     .summary = "Rewrite this node's Raft log and snapshot, which erases deleted values"},
 };
 
 const struct command_family *save_family(void) {

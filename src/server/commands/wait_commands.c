@@ -1,11 +1,11 @@
 /* wait_commands.c: WAIT counts the other nodes that have a client's writes, and WAITAOF the nodes
  * that have synced them. The counts are lower bounds. */
 #include "base/memory.h"
-#include "src/server/persistence/unsynced.h"
 #include "src/replica/gateway/gateway.h"
 #include "src/replica/state/task.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/commands/commands.h"
+#include "src/server/persistence/unsynced.h"
 #include "src/server/psync/psync.h"
 #include "storages/core/command/levels.h"
 #include "storages/core/command/wait_arguments.h"

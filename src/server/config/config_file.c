@@ -445,7 +445,8 @@ bool config_store(const struct config *config, const struct config_validator *va
         config_rewrite(config, &environment, lines, &text);
         config_clear(&environment);
         done = done && would_load(validator, buffer_bytes(&text), path, &wrong) &&
-               text_file_replace(path, buffer_bytes(&text), status.st_mode & (has_password(config) ? 0770 : 0777));
+               text_file_replace(path, buffer_bytes(&text),
+                                 status.st_mode & (has_password(config) ? 0770 : 0777));
     }
     if (wrong.size > 0)
         buffer_append_format(error,

@@ -9,11 +9,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "src/server/os/temporary_file.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/open_file.h"
+#include "src/server/os/temporary_file.h"
 #include "src/server/os/version.h"
 #include "storages/core/cluster/cut_state.h"
 #include "storages/core/structures/restore_state.h"

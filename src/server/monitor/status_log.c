@@ -193,8 +193,7 @@ void status_log_slow_syncs(struct status_log *logged, const struct server *serve
     logged->has_rated_syncs = true;
     uint64_t median_us = disk_sync_us(server->disk, 50);
     if (median_us < SLOW_US || !is_configured_as_cache(&server->config) ||
-        config_why_unsynced(&server->config) != NULL ||
-        identity_known(&server->identity).count > 1)
+        config_why_unsynced(&server->config) != NULL || identity_known(&server->identity).count > 1)
         return;
     log_line(
         &server->log, LOG_LEVEL_NOTICE,

@@ -5,9 +5,9 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "src/server/os/durable_file.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/temporary_file.h"
-#include "src/server/os/durable_file.h"
 
 enum { FILE_BYTES_MAX = 16 << 20 };
 

@@ -105,8 +105,9 @@ static bool set_time(struct backup_writer *backup, int fd) {
 static bool make_copy(struct backup_writer *backup) {
     struct stat status;
     int from = open(backup->source, O_RDONLY | O_CLOEXEC);
-    int to =
-        from < 0 ? -1 : open(backup->temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, DUMP_MODE);
+    int to = from < 0
+                 ? -1
+                 : open(backup->temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, DUMP_MODE);
     bool done =
         to >= 0 && fstat(from, &status) == 0 &&
         (ioctl(to, FICLONE, from) == 0 || copy_bytes(backup, from, to, (uint64_t)status.st_size)) &&

@@ -8,7 +8,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "src/server/os/temporary_file.h"
 #include "base/memory.h"
 #include "src/replica/shards/cuts.h"
 #include "src/replica/state/availability.h"
@@ -16,11 +15,14 @@
 #include "src/server/history/history.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/os/temporary_file.h"
 #include "src/server/os/thread.h"
 #include "src/server/os/version.h"
 #include "src/server/persistence/backup_files.h"
 #include "src/server/persistence/backup_writer.h"
 #include "src/server/persistence/last_run.h"
+#include "src/server/persistence/shrink_watch.h"
+#include "src/server/search/graph_files.h"
 #include "src/server/state/memory_release.h"
 #include "src/server/state/process_memory.h"
 #include "storages/core/cluster/shard_state.h"
@@ -54,6 +56,7 @@ struct saver {
     uint64_t flushes;     /* flushes_seen then */
     uint64_t flushes_seen, flushes_at_save;
     uint64_t made_told, failed_told;
+    struct shrink_watch shrink_watch;
 
     struct backup_files *backup_files;
     struct backup_writer *dumper;
@@ -199,6 +202,7 @@ static void begin(struct saver *saver, enum error obstacle) {
     struct server *server = saver->server;
     struct snapshot_options options = note_beginning(saver);
     history_update(server->history);
+    shrink_watch_restart(&saver->shrink_watch, server->turn_began_us);
     saver->is_for_save = saver->is_saving;
     saver->figures.began_ms = wall_clock_ms();
     saver->figures.attempts++;
@@ -480,6 +484,9 @@ void saver_tend(struct saver *saver, enum error obstacle) {
         tend_rescue(saver);
         return;
     }
+    replica_snapshot_note_shrink(replica, shrink_watch_note(&saver->shrink_watch,
+                                                            server_counted_memory(saver->server),
+                                                            saver->server->turn_began_us));
     if (saver->scribe != NULL && holds_too_much(saver)) put_off(saver);
     if (saver->scribe != NULL && snapshot_thread_tend(saver->scribe, &saver->report))
         end_writing(saver);
@@ -525,9 +532,14 @@ bool saver_is_saving(const struct saver *saver) {
     return saver->is_saving;
 }
 
+bool saver_is_erasing(const struct saver *saver) {
+    return replica_is_erasing(saver->server->replica) ||
+           graph_files_are_erasing(saver->server->graph_files);
+}
+
 bool saver_is_rewriting(const struct saver *saver) {
-    return saver_is_busy(saver) && !saver->is_saving &&
-           !config_is_memory_only(&saver->server->config);
+    return saver_is_erasing(saver) || (saver_is_busy(saver) && !saver->is_saving &&
+                                       !config_is_memory_only(&saver->server->config));
 }
 
 bool saver_stops_writes(const struct server *server) {
@@ -543,7 +555,8 @@ void saver_restrict_writes(const struct saver *saver) {
 }
 
 bool saver_rewrites_next(const struct saver *saver) {
-    return saver->is_for_save && replica_snapshot_status(saver->server->replica).asked_for;
+    return saver->is_for_save &&
+           (saver_is_erasing(saver) || replica_snapshot_status(saver->server->replica).asked_for);
 }
 
 void saver_save(struct saver *saver, bool in_background) {

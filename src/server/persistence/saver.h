@@ -36,7 +36,9 @@ bool saver_is_behind(const struct saver *saver);
 
 /* A save is wanted or under way. */
 bool saver_is_saving(const struct saver *saver);
-/* A snapshot for the log's sake is. */
+/* BGREWRITEAOF is. */
+bool saver_is_erasing(const struct saver *saver);
+/* That, or a snapshot for the log's sake. */
 bool saver_is_rewriting(const struct saver *saver);
 /* stop-writes-on-bgsave-error, which applies only where there is no Raft log. */
 bool saver_stops_writes(const struct server *server);

@@ -38,6 +38,7 @@ struct graph_files {
     size_t used;                     /* the bytes of io.data that a restore has taken */
     uint64_t began_us, next_look_us, next_save_us;
     bool has_cleaned;
+    enum { ERASE_NOTHING, ERASE_WANTED, ERASE_RUNNING } erase;
     uint64_t kept_hash; /* of the list of files that the last cleaning kept */
 };
 
@@ -206,6 +207,24 @@ static void look(struct graph_files *files) {
         (void)begin_transfer(files, graphs_begin_save(storages, spare_bytes));
 }
 
+void graph_files_erase(struct graph_files *files) {
+    files->erase = ERASE_WANTED;
+}
+
+bool graph_files_are_erasing(const struct graph_files *files) {
+    return files->erase != ERASE_NOTHING;
+}
+
+static void erase(struct graph_files *files) {
+    if (files->transfer != NULL) {
+        end_transfer(files, GRAPH_FILE_OUTDATED);
+        return;
+    }
+    files->erase = ERASE_RUNNING;
+    files->has_cleaned = false;
+    (void)begin_cleaning(files, replica_storages(files->server->replica), false);
+}
+
 bool graph_files_tend(struct graph_files *files) {
     struct server *server = files->server;
     if (config_is_memory_only(&server->config)) return false;
@@ -213,6 +232,11 @@ bool graph_files_tend(struct graph_files *files) {
     bool has_data = server->indexes.were_current && replica_search_has_keys(server->replica);
     server->indexes.awaits_graphs |= !server->indexes.were_current;
     if (files->job.is_running || server->stopping) return false;
+    if (files->erase == ERASE_RUNNING) files->erase = ERASE_NOTHING;
+    if (files->erase == ERASE_WANTED && !replica_is_erasing(server->replica)) {
+        erase(files);
+        return false;
+    }
     if (files->transfer == NULL && has_data &&
         (server->indexes.awaits_graphs || server->turn_began_us >= files->next_look_us)) {
         files->next_look_us = server->turn_began_us + LOOK_INTERVAL_US;

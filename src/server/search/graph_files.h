@@ -12,3 +12,8 @@ void graph_files_destroy(struct graph_files *files);
 /* Call it in each event-loop iteration, after readiness_tend(). Returns true if the next iteration
  * should follow at once. */
 bool graph_files_tend(struct graph_files *files);
+
+/* Deletes all files once replica_erase() has ended, because they have the hashes of deleted
+ * vectors. The graphs are then saved again. */
+void graph_files_erase(struct graph_files *files);
+bool graph_files_are_erasing(const struct graph_files *files);

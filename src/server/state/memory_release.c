@@ -375,12 +375,13 @@ bool maxmemory_look_is_due(const struct server *server, uint64_t now_us) {
 
 /* A change of the free memory that is worth a look. */
 static uint64_t large_change(const struct server *server) {
-    enum { ROOM_SHARE = 16 }; /* of what is left before a member is full */
+    enum { ROOM_SHARE = 16 };      /* of what is left before a member is full */
+    enum { CHANGE_MAX = 8 << 20 }; /* so that a brief peak is measured too (shrink_watch.h) */
     const struct fullest_member *fullest = replica_fullest_member(server->replica);
     uint64_t room = difference(spare_of(server), reserve_of(server));
     int64_t least = fullest_member_headroom(fullest);
     if (fullest->node != 0) room = smaller(room, least < 0 ? 0 : (uint64_t)least);
-    return larger(room / ROOM_SHARE, ALLOWANCE_MINIMUM_BYTES);
+    return larger(smaller(room / ROOM_SHARE, CHANGE_MAX), ALLOWANCE_MINIMUM_BYTES);
 }
 
 bool free_memory_look_is_due(struct server *server, uint64_t now_us) {

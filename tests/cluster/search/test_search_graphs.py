@@ -150,6 +150,19 @@ def test_blocked_file():
         check(file.read_bytes() == saved, "the old file stays")
 
 
+def test_rewrite_replaces_the_file():
+    with web.cluster(build.SERVER, 1, ["--loglevel", "verbose"]) as (node,):
+        create_after_filling(node)
+        await_file(node)
+        (file,) = files(node)
+        with file.open("rb") as old:
+            node.ask("DEL k:0")
+            node.ask("BGREWRITEAOF")
+            await_fact(lambda: number(node, "aof_rewrite_in_progress") == 0, "the rewrite ends")
+            expect(os.fstat(old.fileno()).st_nlink, 0, "the links of the file that has the deleted vector's hash")
+        await_fact(file.exists, "the graph is saved again")
+
+
 def test_life_of_a_file():
     with web.cluster(build.SERVER, 1, ["--loglevel", "verbose"]) as (node,):
         create_after_filling(node)

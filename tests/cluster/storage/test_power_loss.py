@@ -10,6 +10,7 @@ from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import await_fact
+from versions import old_releases
 
 pytestmark = pytest.mark.no_sanitizers
 
@@ -69,12 +70,13 @@ def test_appendfsync_loses_nothing(value):
     expect(start(node).ask("GET counter"), count, "the acknowledged writes")
 
 
+@old_releases.MAY_COMPILE
 @pytest.mark.parametrize("value", ["everysec", "no"])
 def test_power_loss_under_release_24(value):
     """That release followed appendfsync."""
     node = single_node("--appendonly", "yes", "--appendfsync", value)
     program = node.command.index(build.SERVER)
-    node.command[program] = releases.server("0.24")
+    node.command[program] = old_releases.server("7965ca1")
     client = start(node)
     saved = write_unsynced(client)
     expect(client.ask("SAVE"), "+OK", "SAVE")

@@ -42,7 +42,7 @@ struct node {
     struct simulated_disk *disk;
     struct journal *journal;
     struct journal_config config;
-    bool uses_cells, overlaps;
+    bool uses_cells, overlaps, erases;
     uint64_t now_us;
     uint64_t persist_number;
 
@@ -562,6 +562,19 @@ static void crash_limit(struct node *node, struct random *random) {
                                  .spare_bytes = SEGMENT_MAX * random_below(random, 6)});
 }
 
+static void compact_erased(struct node *node) {
+    uint64_t index = journal_erased_index(node->journal);
+    if (!journal_is_erasing(node->journal) || index > node->commit_index) return;
+    if (node->config.snapshot_index < index) node->config.snapshot_index = index;
+    journal_compact(node->journal, index);
+}
+
+static void crash_erase(struct node *node, struct random *random) {
+    if (random_below(random, 30) == 0) journal_erase(node->journal);
+    compact_erased(node);
+    node_step(node);
+}
+
 struct crash_totals {
     uint64_t lives, acknowledged, committed, torn, recovered_more, lost, begun_later, reused,
         shrunk;
@@ -592,6 +605,7 @@ static void crash_life(struct node *node, struct random *random, struct crash_to
         if (random_below(random, 4) == 0) crash_fetch(node, random);
         if (random_below(random, 60) == 0) crash_restart(node, random);
         if (random_below(random, 40) == 0 && !node->overlaps) crash_limit(node, random);
+        if (node->erases) crash_erase(node, random);
         if (random_below(random, 3) != 0) node_step(node);
         if (random_below(random, 10) == 0) {
             node->now_us += random_below(random, 12000);
@@ -637,6 +651,77 @@ static void crash_life(struct node *node, struct random *random, struct crash_to
     cr_assert_geq(term, node->history[found].term, "the log is ahead of the vote");
     totals->recovered_more += found > first;
     totals->lost += found + 1 < node->history_count;
+}
+
+Test(journal, loses_nothing_in_a_crash_during_an_erasure, .timeout = 120) {
+    struct crash_totals totals = {0};
+    for (uint64_t seed = 1; seed <= sized(40, 400); seed++) {
+        struct random random;
+        random_init(&random, seed);
+        struct node *node = node_create(seed);
+        node->erases = true;
+        node->uses_cells = seed % 4 != 0;
+        cr_assert_eq(node_recover_any(node), JOURNAL_READY);
+        for (int life = 0; life < 12; life++)
+            crash_life(node, &random, &totals);
+        node_destroy(node);
+    }
+    cr_expect_gt(totals.shrunk, 100);
+    cr_expect_gt(totals.begun_later, 100);
+}
+
+static uint32_t count_stored_entries(struct node *node, uint64_t up_to) {
+    const struct disk_file *files;
+    uint32_t file_count = simulated_disk_list(node->disk, &files), count = 0;
+    for (uint64_t index = 1; index <= up_to; index++) {
+        char start[16];
+        body_fill(start, sizeof(start), expected_at(node, index)->body_seed);
+        for (uint32_t i = 0; i < file_count; i++) {
+            struct bytes file = file_of(node, files[i].name);
+            count += memmem(file.data, file.size, start, sizeof(start)) != NULL;
+        }
+    }
+    return count;
+}
+
+static void append_and_commit(struct node *node, uint32_t body_size) {
+    node_append(node, 1, body_size);
+    node_run(node);
+    journal_commit(node->journal, node->commit_index = node->last_index);
+}
+
+Test(journal, an_erasure_leaves_no_old_entry_in_any_file) {
+    static const struct {
+        bool restarts;
+        uint32_t written_size; /* of the entries during the erasure; 0: none */
+    } cases[] = {{false, 0}, {true, 0}, {false, 100}, {false, 20000}, {true, 20000}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct node *node = node_create(i + 1);
+        node->uses_cells = true;
+        cr_assert_eq(node_recover(node), JOURNAL_READY);
+        while (journal_figures(node->journal).reused < 6) {
+            append_and_commit(node, 1000);
+            node->config.snapshot_index = node->commit_index;
+            journal_compact(node->journal, node->commit_index);
+        }
+        node_rest(node);
+        if (cases[i].restarts) cr_assert_eq(node_restart(node), JOURNAL_READY);
+        uint64_t old = node->last_index;
+        cr_assert_gt(count_stored_entries(node, journal_start(node->journal).index), 0,
+                     "in spares");
+        journal_erase(node->journal);
+        for (int step = 0; step < 100 && journal_is_erasing(node->journal); step++) {
+            if (cases[i].written_size > 0) append_and_commit(node, cases[i].written_size);
+            node_run(node);
+            compact_erased(node);
+        }
+        cr_expect_not(journal_is_erasing(node->journal), "case %zu", i);
+        cr_expect_eq(count_stored_entries(node, old), 0, "case %zu", i);
+        uint64_t last = node->last_index;
+        cr_assert_eq(node_restart(node), JOURNAL_READY);
+        cr_expect_eq(node->recovered, last);
+        node_destroy(node);
+    }
 }
 
 Test(journal, loses_nothing_that_was_acknowledged_in_any_crash, .timeout = 120) {
@@ -2436,7 +2521,8 @@ Test(journal, without_syncs_loses_an_end_and_nothing_else) {
     cr_expect_gt(lost, 0);
 }
 
-static struct node *node_in_mode(uint64_t seed, struct simulated_disk_config disk, enum journal_sync sync) {
+static struct node *node_in_mode(uint64_t seed, struct simulated_disk_config disk,
+                                 enum journal_sync sync) {
     struct node *node = node_create(seed);
     node->config.sync = sync;
     node->config.segment_size_min = node->config.segment_size_max = 1 << 20;

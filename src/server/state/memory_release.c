@@ -375,22 +375,23 @@ bool maxmemory_look_is_due(const struct server *server, uint64_t now_us) {
 
 /* A change of the free memory that is worth a look. */
 static uint64_t large_change(const struct server *server) {
-    enum { ROOM_SHARE = 16 };      /* of what is left before a member is full */
-    enum { CHANGE_MAX = 8 << 20 }; /* so that a brief peak is measured too (shrink_watch.h) */
+    enum { ROOM_SHARE = 16 }; /* of what is left before a member is full */
     const struct fullest_member *fullest = replica_fullest_member(server->replica);
     uint64_t room = difference(spare_of(server), reserve_of(server));
     int64_t least = fullest_member_headroom(fullest);
     if (fullest->node != 0) room = smaller(room, least < 0 ? 0 : (uint64_t)least);
-    return larger(smaller(room / ROOM_SHARE, CHANGE_MAX), ALLOWANCE_MINIMUM_BYTES);
+    return larger(room / ROOM_SHARE, ALLOWANCE_MINIMUM_BYTES);
 }
 
 bool free_memory_look_is_due(struct server *server, uint64_t now_us) {
-    enum { UNWATCHED_SHARE = 2 }; /* which may be filled between two checks */
+    enum { UNWATCHED_SHARE = 2 };             /* which may be filled between two checks */
+    enum { UNMEASURED_GROWTH_MAX = 8 << 20 }; /* or shrink_watch.h would miss a brief peak */
     struct last_look *last = &server->last_look;
     const struct meter *meter = storages_meter(storages_of(server));
     if (storages_settings(storages_of(server))->maxmemory != last->maxmemory) return true;
     /* A new cluster must have its memory limit in the log before the first command. */
     if (storages_level(storages_of(server)) != last->level) return true;
+    if (meter->growth - last->growth > UNMEASURED_GROWTH_MAX) return true;
     bool has_deleted = storages_free_some(storages_of(server), 0);
     if ((server->is_releasing && !has_deleted) || replica_awaits_free_memory(server->replica))
         return true;

@@ -99,7 +99,7 @@ def test_repeated_rewrites_take_no_more_files():
     with nodes.Cluster(build.SERVER, 1) as (node,):
         for _ in range(6):
             rewrite(node)
-        expect(len(list(pathlib.Path(node.directory).glob("log-" + "?" * 10))), 4, "the log and three spares")
+        await_fact(lambda: len(list(pathlib.Path(node.directory).glob("log-" + "?" * 10))) == 4, "a log and 3 spares")
 
 
 @pytest.mark.parametrize("witnesses", [0, 1])

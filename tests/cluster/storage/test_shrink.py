@@ -11,10 +11,10 @@ KEYS = [f"key{n}" for n in range(40)]
 
 
 def fill(client):
-    """The log stays far too small to cause a snapshot."""
+    """The log stays too small to cause a snapshot."""
     client.ask("SET kept 1")
     for key in KEYS:
-        expect(client.do("SETRANGE", key, MB, "x"), MB + 1, "SETRANGE")
+        expect(client.do("SET", key, bytes(MB + 1)), "+OK", "SET")
     await_fact(lambda: client.counted_memory() > 40 * MB, "the data is measured")
 
 

@@ -599,10 +599,11 @@ void faults_when_fed(struct world *world, struct node *node) {
                         status.receive_position.index != node->fed_index;
     if (!is_under_way) return;
     node->fed_index = status.receive_position.index;
-    /* A save or BGREWRITEAOF replaces the file in transfer. */
+    /* A save replaces the file in transfer, and BGREWRITEAOF makes the transfer start again. */
     struct replica *sender = world->nodes[status.receive_node].replica;
+    bool erases = world->options->seed % 5 == 3 && !world->healed;
     if (sender != NULL && world_chance(world, 700))
-        (world->options->seed % 5 == 3 ? replica_erase : replica_snapshot_ask)(sender);
+        (erases ? replica_erase : replica_snapshot_ask)(sender);
     bool kills = world->fault_on[FAULT_kills], fails = world->fault_on[FAULT_power_losses];
     bool may_end = (kills || fails) && !world->healed && !world->is_calm;
     /* A witness fetches snapshots all the time, and has to complete some. */

@@ -340,6 +340,7 @@ void backup_read_release(struct backup_read *read) {
 /* --- life ------------------------------------------------------------------------------------- */
 
 struct backup_files *backup_files_create(struct server *server) {
+    if (!config_is_memory_only(&server->config)) (void)unlink(UNCHECKED_PATH); /* after a kill */
     struct backup_files *files = memory_allocate_zeroed(sizeof(*files));
     files->server = server;
     files->job = (struct file_job){.work = do_chore, .done = on_chore_done, .context = files};

@@ -356,7 +356,7 @@ Test(server, takes_debians_redis_conf_as_it_is, .fini = end) {
     expect_once("SET a b", "OK");
     read_file(log_path, text, sizeof(text));
     cr_expect_not_null(strstr(text, "Without effect: appendonly no"), "%s", text);
-    cr_expect_not_null(strstr(text, "appendfsync"), "%s", text);
+    cr_expect_not_null(strstr(text, "Without effect: appendfsync"), "%s", text);
     redisContext *context = client();
     redisReply *reply = redisCommand(context, "INFO persistence");
     cr_expect_not_null(strstr(reply->str, "aof_fsync_policy:always"), "what is in force is shown");

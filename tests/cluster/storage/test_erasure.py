@@ -85,6 +85,19 @@ def test_after_a_flush_and_a_restart():
         expect(holders(node), ["damaged-notes"], "only the user's own file")
 
 
+@pytest.mark.long
+def test_reused_files():
+    limits = ["--raft-log-retain", "1mb", "--raft-snapshot-log-min", "8mb"]
+    with nodes.Cluster(build.SERVER, 1, [*PLAIN, *limits]) as (node,):
+        with Connection(node) as client:
+            for _ in range(300):
+                client.do("SET", "a", SECRET * 60000)
+            client.ask("DEL a")
+        check(len(holders(node)) > 3, "spares have the value too")
+        rewrite(node)
+        expect(holders(node), [], "after the rewrite")
+
+
 def test_in_a_transaction_and_during_a_save():
     with nodes.Cluster(build.SERVER, 1, PLAIN) as (node,):
         run(node, "SET a {}; MULTI; BGREWRITEAOF; DEL a; EXEC")

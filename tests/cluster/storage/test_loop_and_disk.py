@@ -38,7 +38,9 @@ def file_calls(node):
     size = path.stat().st_size
     node.ask("PING")  # The loop accepts each connection itself, also with I/O threads.
     await_fact(lambda: b"accept4(" in path.read_bytes()[size:], "the trace is complete")
-    lines = END_OF_START_UP.split(path.read_text(encoding="latin-1").rpartition("accept4(")[0], 1)[1].splitlines()
+    # With raft-fsync no, the file "unsynced" stays.
+    start = INLINE_APPEND if "--raft-fsync" in node.command else END_OF_START_UP
+    lines = start.split(path.read_text(encoding="latin-1").rpartition("accept4(")[0], 1)[1].splitlines()
     check(any(line.startswith("epoll_") for line in lines), "the trace shows the event loop")
     path_or_descriptor = r'(^\w+\((AT_FDCWD<[^>]*>, )?"|\d<(?=/))'
     return [line for line in lines if re.search(path_or_descriptor + "(?!/proc/|/sys/|/dev/)", line)]
@@ -66,7 +68,6 @@ def configure(node, keys):
         tls-ca-cert-file ca.crt
         raft-history 1h
         maxmemory 1gb
-        raft-fsync no
         """, encoding="utf-8")
     node.command.insert(1, str(config))
 
@@ -113,6 +114,7 @@ def loop_touches_no_file(count):
     subprocess.run([CERTIFICATES, keys, "server"], check=True, capture_output=True)
     for node in cluster.nodes:
         configure(node, keys)
+        node.command += ["--raft-fsync", "no"] if count == 1 else []
         trace(node)
     with cluster as members:
         exercise(members[0])

@@ -210,7 +210,8 @@ def measure_cases(options: Namespace, report: Any) -> None:
     with on_slow_disk(options, distant_nodes(options), device) as cluster:
         columns.append(column([*cluster.followers(), cluster.leader()]))
     report.block("cloud", "Median latency in ms with simulated delays",
-                 ["Case", valkey.name, "Hamok, 1 node", "1 node, `raft-fsync no`", "3 nodes, leader", "3 nodes, follower"],
+                 ["Case", valkey.name, "Hamok, 1 node", "1 node, `raft-fsync no`", "3 nodes, leader",
+                  "3 nodes, follower"],
                  [list(row) for row in zip(CASES, *columns)])
     print(f"cloud: {WRITERS} independent writers spread over three nodes: {spread} ms\n"
           f"cloud: one WATCH loop on each node, the leader first: {shares}\n"

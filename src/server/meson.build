@@ -266,6 +266,7 @@ server_sources = files(
   'persistence/import.c',
   'persistence/import_memory.c',
   'persistence/last_run.c',
+  'persistence/logged_changes.c',
   'persistence/marker_file.c',
   'persistence/memory_only.c',
   'persistence/offline_log.c',

@@ -45,7 +45,6 @@
 #include "src/server/peer/frame.h"
 #include "src/server/peer/watchdog.h"
 #include "src/server/persistence/bootstrap_file.h"
-#include "src/server/persistence/final_dump.h"
 #include "src/server/persistence/import.h"
 #include "src/server/persistence/import_memory.h"
 #include "src/server/persistence/last_run.h"
@@ -431,7 +430,12 @@ void server_close(struct server *server) {
     bool is_clean = server->replica != NULL && replica_is_stopped(server->replica) &&
                     replica_state(server->replica) == REPLICA_RUNNING &&
                     !replica_files_are_deleted(server->replica);
-    bool is_dump_current = is_clean && final_dump_has_all_writes(server);
+    struct last_run_end end = {
+        .is_clean = is_clean,
+        .renames_dump = is_clean && server_stop_renames_dump(server),
+        .written_index =
+            server->marker_file != NULL ? server->apply_marker.written_index : UINT64_MAX,
+    };
     saver_destroy(server->saver);
     memory_control_clear(&server->memory_control);
     migrations_clear(server);
@@ -442,7 +446,7 @@ void server_close(struct server *server) {
     graph_files_destroy(server->graph_files);
     import_destroy(server->import);
     marker_file_close(server);
-    last_run_close(server, is_clean, is_dump_current);
+    last_run_close(server, end);
     if (server->disk != NULL) disk_close(server->disk);
     history_destroy(server->history);
     volumes_destroy(server->volumes);

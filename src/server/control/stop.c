@@ -24,6 +24,7 @@ enum { HAND_OVER_ELECTIONS = 3 };
 struct stop {
     uint64_t since_us, deadline_us;
     bool skips_draining, saves, is_drained;
+    bool is_plain;    /* neither SAVE nor NOSAVE was requested */
     bool saves_first; /* HANDING_OVER waits for `dump` */
     struct final_dump dump;
     uint64_t linger_since_us;      /* 0: leadership is not transferred yet */
@@ -326,7 +327,13 @@ static void give_up_dump(struct server *server) {
              "Exiting without a dump, so the writes since the last save are lost");
 }
 
+bool server_stop_renames_dump(const struct server *server) {
+    return server->stop->is_plain && CONFIG_STRING(&server->config, SAVE)[0] == '\0';
+}
+
 void server_stop(struct server *server, struct stop_options options) {
+    server->stop->is_plain = (server->stop_phase == STOP_NONE || server->stop->is_plain) &&
+                             !options.save && !options.nosave;
     if (server->stop_phase != STOP_NONE) { /* asked twice: at once */
         if (owes_essential_dump(server) && !options.nosave) {
             if (!options.force) return;

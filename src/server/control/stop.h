@@ -37,6 +37,8 @@ struct stop_options stop_options_of_signal(const struct server *server, int numb
  * 0 if it is not known. */
 const char *server_why_ignore_signal(const struct server *server, struct stop_options options,
                                      pid_t sender);
+/* Whether this stop renames an outdated dump: it has no SAVE or NOSAVE, nor `save` points. */
+bool server_stop_renames_dump(const struct server *server);
 /* Whether such a stop would lose data without its dump. As in Redis, it then begins with a save,
  * and the node serves on if that fails, unless `force` is set or standard input has ended. */
 bool server_stop_needs_dump(const struct server *server, struct stop_options options);

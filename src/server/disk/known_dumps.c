@@ -9,6 +9,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/hash.h"
+#include "base/memory.h"
+#include "src/replica/state/snapshot.h"
 #include "src/server/os/durable_file.h"
 
 enum { CHECK_SIZE = 8, FILE_SIZE_MAX = 1024, KEPT_MAX = 10000 };
@@ -16,11 +19,14 @@ enum { CHECK_SIZE = 8, FILE_SIZE_MAX = 1024, KEPT_MAX = 10000 };
 static const char file_name[] = "known-dumps", new_file_name[] = "known-dumps.new";
 static const char title[] = "hamok known-dumps 1\n";
 
-enum row { ROW_OWN, ROW_OWN_BEFORE, ROW_TAKEN, ROW_COUNT };
-static const char *const row_names[ROW_COUNT] = {"own", "own-before", "taken"};
+/* ROW_PRESENT is whatever had the name after the last start or save. */
+enum row { ROW_OWN, ROW_OWN_BEFORE, ROW_TAKEN, ROW_PRESENT, ROW_COUNT };
+static const char *const row_names[ROW_COUNT] = {"own", "own-before", "taken", "present"};
 
 struct rows {
     struct known_dump at[ROW_COUNT]; /* size 0: there is none */
+    uint64_t place;                  /* find_place() at the last start; 0 before 0.25 */
+    uint64_t saved_index;            /* of the last save under that name */
 };
 
 /* --- the file ------------------------------------------------------------------------------------
@@ -29,6 +35,7 @@ struct rows {
 static void take_row(struct rows *rows, const char *line) {
     char name[16];
     struct known_dump dump;
+    if (sscanf(line, "place %" SCNx64 " %" SCNu64, &rows->place, &rows->saved_index) == 2) return;
     if (sscanf(line, "%15s %" SCNu64 " %" SCNx64 " %" SCNd64 " %" SCNd64, name, &dump.size,
                &dump.check, &dump.written_ns, &dump.changed_ns) != 5)
         return;
@@ -60,6 +67,8 @@ static bool store_rows(const struct rows *rows) {
                              row_names[row], dump->size, dump->check, dump->written_ns,
                              dump->changed_ns);
     }
+    buffer_append_format(&text, "place %016" PRIx64 " %" PRIu64 "\n", rows->place,
+                         rows->saved_index);
     bool done = durable_file_replace(file_name, buffer_bytes(&text), new_file_name, 0600);
     buffer_clear(&text);
     return done;
@@ -91,6 +100,23 @@ bool known_dumps_look(const char *name, struct known_dump *dump) {
     return true;
 }
 
+uint64_t known_dumps_index(const char *name, const char *cluster) {
+    int fd = open(name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0) return 0;
+    char *bytes = memory_allocate(SNAPSHOT_HEAD_SIZE);
+    ssize_t size = pread(fd, bytes, SNAPSHOT_HEAD_SIZE, 0);
+    close(fd);
+    uint64_t index = 0;
+    struct snapshot_head head;
+    if (size > 0 && snapshot_head_peek(bytes_of(bytes, (size_t)size), &head) == ERROR_NONE) {
+        if (cluster == NULL || memcmp(cluster, head.cluster, sizeof(head.cluster)) == 0)
+            index = head.position.index;
+        snapshot_head_clear(&head);
+    }
+    memory_release(bytes);
+    return index;
+}
+
 /* A Redis that was told not to compute the sum writes 0. */
 bool known_dumps_are_same(const struct known_dump *a, const struct known_dump *b) {
     return a->size == b->size && a->size > 0 && a->check == b->check &&
@@ -109,7 +135,7 @@ static enum known_dump_kind judge(const char *name, bool strictly) {
     bool is_file = S_ISREG(status.st_mode), is_link = S_ISLNK(status.st_mode);
     if (!(is_file || is_link) || !known_dumps_look(name, &dump)) return DUMP_FOREIGN;
     struct rows rows = load_rows();
-    for (enum row row = 0; row < ROW_COUNT; row++) {
+    for (enum row row = 0; row <= ROW_TAKEN; row++) {
         if (!known_dumps_are_same(&dump, &rows.at[row])) continue;
         if (strictly && is_touched(&dump, &rows.at[row])) continue;
         if (row == ROW_TAKEN) return DUMP_TAKEN;
@@ -126,6 +152,62 @@ enum known_dump_kind known_dumps_judge_strictly(const char *name) {
     return judge(name, true);
 }
 
+/* Tells a directory from its copies, and one dbfilename from another. Nothing writes to the file
+ * `lock`, and neither a new owner nor a snapshot of the volume changes its inode or its time. */
+static uint64_t find_place(const char *name) {
+    struct stat lock;
+    if (stat("lock", &lock) != 0) return 1;
+    return hash_bytes(bytes_of_text(name),
+                      hash_chain(lock.st_ino, (uint64_t)nanoseconds(lock.st_mtim)));
+}
+
+/* Also of a file that this user cannot read. The size is 0 if there is no regular file. */
+static struct known_dump find_present(const char *name) {
+    struct stat status;
+    if (stat(name, &status) != 0 || !S_ISREG(status.st_mode) || status.st_size == 0)
+        return (struct known_dump){0};
+    return (struct known_dump){.size = (uint64_t)status.st_size,
+                               .written_ns = nanoseconds(status.st_mtim)};
+}
+
+static bool is_unwritten(const struct known_dump *dump, const struct known_dump *known) {
+    return dump->size == known->size && dump->written_ns == known->written_ns;
+}
+
+/* A power failure can leave zeros of a file that a backup job has written. */
+static bool may_be_dump(const char *name) {
+    static const char *const magics[] = {"REDIS", "VALKEY", "VCS"};
+    char head[sizeof("VALKEY")] = "";
+    int fd = open(name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0) return true;
+    (void)!read(fd, head, sizeof(head) - 1);
+    close(fd);
+    for (size_t i = 0; i < COUNT_OF(magics); i++)
+        if (strncmp(head, magics[i], strlen(magics[i])) == 0) return true;
+    return false;
+}
+
+enum known_dump_change known_dumps_find_change(const char *name, const char *cluster) {
+    struct rows rows = load_rows();
+    struct known_dump dump = find_present(name);
+    const struct known_dump *present = &rows.at[ROW_PRESENT], *own = &rows.at[ROW_OWN];
+    if (rows.place != find_place(name)) return DUMP_ELSEWHERE;
+    bool is_being_saved = own->changed_ns == 0 && is_unwritten(&dump, own);
+    if (dump.size == 0 || is_unwritten(&dump, present) || is_being_saved) return DUMP_UNCHANGED;
+    uint64_t index = known_dumps_index(name, cluster);
+    bool is_newer = index != 0 && index >= rows.saved_index && known_dumps_judge(name) != DUMP_OWN;
+    return is_newer || !may_be_dump(name) ? DUMP_UNCHANGED : DUMP_REPLACED;
+}
+
+void known_dumps_note_start(const char *name) {
+    struct rows rows = load_rows(), old = rows;
+    rows.place = find_place(name);
+    rows.at[ROW_PRESENT] = find_present(name);
+    uint64_t index = known_dumps_judge(name) == DUMP_OWN ? known_dumps_index(name, NULL) : 0;
+    if (index > rows.saved_index) rows.saved_index = index;
+    if (memcmp(&rows, &old, sizeof(rows)) != 0) (void)store_rows(&rows);
+}
+
 bool known_dumps_note_own(const struct known_dump *dump) {
     struct rows rows = load_rows();
     rows.at[ROW_OWN_BEFORE] = rows.at[ROW_OWN];
@@ -138,12 +220,21 @@ void known_dumps_note_renamed(const char *name) {
     struct known_dump dump;
     if (!known_dumps_look(name, &dump) || !known_dumps_are_same(&dump, &rows.at[ROW_OWN])) return;
     rows.at[ROW_OWN].changed_ns = dump.changed_ns;
+    if (rows.place == find_place(name)) {
+        rows.at[ROW_PRESENT] = find_present(name);
+        rows.saved_index = known_dumps_index(name, NULL);
+    }
     (void)store_rows(&rows); /* else it counts as untouched */
 }
 
 void known_dumps_note_taken(const char *name) {
     struct rows rows = {0}; /* All that was before is of another node. */
     if (known_dumps_look(name, &rows.at[ROW_TAKEN])) (void)store_rows(&rows);
+}
+
+bool known_dumps_name_outdated(const char *name, char outdated[static FILE_PATH_SIZE]) {
+    return (size_t)snprintf(outdated, FILE_PATH_SIZE, "%s.outdated", name) < FILE_PATH_SIZE &&
+           file_exists(outdated);
 }
 
 bool known_dumps_keep(const char *name, struct buffer *kept) {

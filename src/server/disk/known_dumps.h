@@ -10,6 +10,7 @@
 #pragma once
 
 #include "base/buffer.h"
+#include "src/server/os/durable_file.h"
 
 struct known_dump {
     uint64_t size, check; /* the last eight bytes */
@@ -25,10 +26,22 @@ enum known_dump_kind {
     DUMP_UNFIT,   /* a directory */
 };
 
+/* What has happened to the dump since the last start or save. */
+enum known_dump_change {
+    DUMP_UNCHANGED, /* or it is now no dump, or a newer one of this cluster */
+    DUMP_REPLACED,  /* with a foreign or an older dump, or a copy of the last save */
+    DUMP_ELSEWHERE, /* unknown: the directory is a copy or from 0.24, or dbfilename has changed */
+};
+
 /* Names are of the data directory, where the process works. */
 enum known_dump_kind known_dumps_judge(const char *name);
 /* The same for a start: what somebody has touched since is FOREIGN, whatever its bytes. */
 enum known_dump_kind known_dumps_judge_strictly(const char *name);
+/* `cluster` is the id in the node's identity. */
+enum known_dump_change known_dumps_find_change(const char *name, const char *cluster);
+/* The last entry in a dump or snapshot. 0 if it is unreadable, or not of that cluster. With NULL,
+ * any cluster will do. */
+uint64_t known_dumps_index(const char *name, const char *cluster);
 /* False, with errno, if it can't be read. */
 bool known_dumps_look(const char *name, struct known_dump *dump) MUST_USE;
 bool known_dumps_are_same(const struct known_dump *a, const struct known_dump *b);
@@ -37,9 +50,13 @@ bool known_dumps_are_same(const struct known_dump *a, const struct known_dump *b
 bool known_dumps_note_own(const struct known_dump *dump) MUST_USE;
 /* Now it has, by a rename, which is a change. Without this the file counts as untouched. */
 void known_dumps_note_renamed(const char *name);
+/* A start has accepted the file with this name, or its absence. */
+void known_dumps_note_start(const char *name);
 /* A new node has begun with what stands there. If that can't be noted, starts will ask about it. */
 void known_dumps_note_taken(const char *name);
 
+/* The name that a stop gives to an outdated dump. Returns whether that file exists. */
+bool known_dumps_name_outdated(const char *name, char outdated[static FILE_PATH_SIZE]);
 /* Gives a file another name that is free, "NAME.kept-1" and so on. The old one may still be there
  * too, for something else to take its place. The imported dump is kept only once, however often it
  * comes back. */

@@ -14,6 +14,7 @@
 #include "base/sha1.h"
 #include "src/replica/shards/cuts.h"
 #include "src/replica/state/snapshot.h"
+#include "src/server/disk/known_dumps.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/os/file_access.h"
@@ -111,17 +112,7 @@ static void delete_unwanted(struct backup_files *files) {
 
 /* A snapshot from another node may have replaced the one of the mark. */
 static bool is_at_index(const char *path, uint64_t index) {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return false;
-    char *bytes = memory_allocate(SNAPSHOT_HEAD_SIZE);
-    ssize_t size = pread(fd, bytes, SNAPSHOT_HEAD_SIZE, 0);
-    struct snapshot_head head = {0};
-    bool is_same = size > 0 &&
-                   snapshot_head_peek(bytes_of(bytes, (size_t)size), &head) == ERROR_NONE &&
-                   head.position.index == index;
-    snapshot_head_clear(&head);
-    memory_release(bytes);
-    close(fd);
+    bool is_same = known_dumps_index(path, NULL) == index;
     errno = ESTALE;
     return is_same;
 }

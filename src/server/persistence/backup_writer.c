@@ -138,6 +138,16 @@ static bool is_still_wanted(const struct backup_writer *backup) {
     return false;
 }
 
+/* A save replaces the previous one, also if a stop has renamed that. */
+static void remove_outdated(const char *name) {
+    char outdated[FILE_PATH_SIZE];
+    if (!known_dumps_name_outdated(name, outdated) || known_dumps_judge(outdated) != DUMP_OWN)
+        return;
+    int old = shrink_open(AT_FDCWD, outdated);
+    unlink(outdated);
+    shrink_begin(old);
+}
+
 /* The copy takes the name. */
 static bool put_in_place(struct backup_writer *backup) {
     struct known_dump dump;
@@ -163,6 +173,7 @@ static bool put_in_place(struct backup_writer *backup) {
     }
     shrink_begin(old);
     if (!is_rescue) known_dumps_note_renamed(backup->name);
+    remove_outdated(backup->name);
     return true;
 }
 

@@ -19,12 +19,6 @@ bool final_dump_is_essential(const struct server *server) {
            storages_incomplete_error(replica_storages(server->replica)) == NULL;
 }
 
-bool final_dump_has_all_writes(const struct server *server) {
-    const struct saver_figures *figures = saver_figures(server->saver);
-    return figures->saves_finished > 0 && figures->last_save_error == ERROR_NONE &&
-           figures->changes_at_save == replica_statistics(server->replica)->commands_changing;
-}
-
 static bool has_own_dump(const struct server *server) {
     if (config_is_memory_only(&server->config))
         return backup_writer_present_s(server) == saver_figures(server->saver)->last_save_s;

@@ -17,7 +17,5 @@ bool final_dump_is_default(const struct server *server);
 /* Whether the dump is the only copy of the data. The data of an unfinished restore or full sync is
  * not worth saving. */
 bool final_dump_is_essential(const struct server *server);
-/* Whether this run has written the dump, and no command has changed data since. */
-bool final_dump_has_all_writes(const struct server *server);
 /* In each event-loop iteration after the last client write. True when it is done or has failed. */
 bool final_dump_tend(struct final_dump *dump, struct server *server);

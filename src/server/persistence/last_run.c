@@ -21,6 +21,7 @@
 #include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 #include "src/server/persistence/aof_import.h"
+#include "src/server/persistence/logged_changes.h"
 #include "storages/core/command/restrictions.h"
 
 enum field {
@@ -130,7 +131,7 @@ static bool is_new(const struct last_run *run, enum field field, struct input in
 
 /* The newest backup has the same contents as the node's own dump, so only its modification time
  * reveals it. That time means nothing if the whole directory was copied. */
-bool last_run_has_new_dump(const struct server *server) {
+static bool has_arrived_since_exit(const struct server *server) {
     const struct last_run *run = server->last_run;
     const char *name = server->last_run->dump_name;
     struct input dump = find_dump(server);
@@ -141,6 +142,38 @@ bool last_run_has_new_dump(const struct server *server) {
     if (!may_be_own && is_new(run, FIELD_DUMP, dump)) return true;
     return run->is_known && dump.contents != 0 && dump_ns != 0 && dump_ns != written_ns(name) &&
            identity_ns == written_ns("node") && !is_directory_touched();
+}
+
+/* Whether the dump is one from before a stop that has renamed it. A second pass of rsync or cp
+ * leaves that in a copy of the directory, and tar keeps only whole seconds. */
+static bool predates_renaming(const struct server *server, enum known_dump_change change) {
+    char outdated[FILE_PATH_SIZE];
+    const char *name = server->last_run->dump_name;
+    if (!known_dumps_name_outdated(name, outdated) ||
+        known_dumps_index(name, server->identity.cluster) == 0)
+        return false;
+    if (change == DUMP_ELSEWHERE)
+        return written_ns(name) / 1000000000 <= written_ns(LAST_RUN_NAME) / 1000000000;
+    return identity_known(&server->identity).count > 1 && written_ns(name) == written_ns(outdated);
+}
+
+/* Loading such a dump would change nothing. */
+static bool has_all_writes(const struct server *server) {
+    uint64_t index = known_dumps_index(server->last_run->dump_name, server->identity.cluster);
+    return index != 0 &&
+           !logged_changes_may_follow(server, index, COMMAND_WRITE | COMMAND_SCRIPTED);
+}
+
+bool last_run_has_new_dump(const struct server *server) {
+    const char *name = server->last_run->dump_name;
+    if (own_files_have(name) || known_dumps_judge(name) == DUMP_TAKEN) return false;
+    enum known_dump_change change = known_dumps_find_change(name, server->identity.cluster);
+    if (predates_renaming(server, change)) return false;
+    bool has_arrived =
+        known_dumps_judge_strictly(name) == DUMP_FOREIGN && has_arrived_since_exit(server);
+    if (has_arrived && server->last_run->fields[FIELD_IDENTITY_WRITTEN] != 0) return true;
+    return identity_known(&server->identity).count == 1 &&
+           (has_arrived || change == DUMP_REPLACED) && !has_all_writes(server);
 }
 
 bool last_run_has_new_aof(const struct server *server) {
@@ -290,6 +323,7 @@ void last_run_begin(struct server *server) {
     bool had_dump = run->fields[FIELD_DUMP] != 0;
     find_files(server);
     store(server);
+    if (!own_files_have(run->dump_name)) known_dumps_note_start(run->dump_name);
     if (had_dump && run->fields[FIELD_DUMP] == 0 && !server->founded_now)
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "%s is missing, but this node keeps its data in the Raft log: to delete the "
@@ -298,12 +332,33 @@ void last_run_begin(struct server *server) {
     last_run_warn_of_aof(server);
 }
 
-static void record_shutdown(struct server *server, bool is_dump_current) {
+static bool is_outdated(const struct server *server, const char *name, uint64_t written_index) {
+    uint64_t index = known_dumps_index(name, server->identity.cluster);
+    return index == 0 || index < written_index;
+}
+
+/* A backup that was copied in keeps the name, so that the next start notices it. */
+static void rename_outdated_dump(const struct server *server, uint64_t written_index) {
+    char outdated[FILE_PATH_SIZE];
+    const char *name = CONFIG_STRING(&server->config, DBFILENAME);
+    if (known_dumps_judge(name) != DUMP_OWN || !is_outdated(server, name, written_index)) return;
+    if (known_dumps_find_change(name, server->identity.cluster) == DUMP_REPLACED) return;
+    (void)known_dumps_name_outdated(name, outdated);
+    if (!file_move(name, outdated)) return;
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "Shutdown: renamed %s to %s, because it lacks the latest writes, which are in the "
+             "Raft log. For a current dump, run hamok-server --dir %s --export FILE, or stop with "
+             "SHUTDOWN SAVE",
+             name, outdated, server->directory);
+}
+
+static void record_shutdown(struct server *server, struct last_run_end end) {
     struct last_run *run = server->last_run;
     last_run_retire_aof(server);
+    if (end.renames_dump) rename_outdated_dump(server, end.written_index);
     find_files(server);
     run->fields[FIELD_IDENTITY_WRITTEN] = written_ns("node");
-    if (run->fields[FIELD_DUMP] != 0 && !is_dump_current) {
+    if (run->fields[FIELD_DUMP] != 0 && is_outdated(server, run->dump_name, end.written_index)) {
         run->fields[FIELD_DUMP_WRITTEN] = written_ns(run->dump_name);
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "Shutdown: %s may lack the latest writes, which are in the Raft log: use SHUTDOWN "
@@ -313,10 +368,10 @@ static void record_shutdown(struct server *server, bool is_dump_current) {
     store(server);
 }
 
-void last_run_close(struct server *server, bool is_clean, bool is_dump_current) {
+void last_run_close(struct server *server, struct last_run_end end) {
     struct last_run *run = server->last_run;
     if (run == NULL) return;
-    if (is_clean && run->has_begun) record_shutdown(server, is_dump_current);
+    if (end.is_clean && run->has_begun) record_shutdown(server, end);
     buffer_clear(&run->source);
     buffer_clear(&run->stored);
     memory_release(run);

@@ -17,12 +17,19 @@ void last_run_open(struct server *server);
 bool last_run_check_instance(const struct server *server, struct buffer *error) MUST_USE;
 /* When start-up has succeeded. */
 void last_run_begin(struct server *server);
-/* After the last write to the data directory. */
-void last_run_close(struct server *server, bool is_clean, bool is_dump_current);
 
-/* Whether the file was put there while the node was stopped. Ask only about a dump that is foreign
- * by known_dumps_judge_strictly(). */
+struct last_run_end {
+    bool is_clean;
+    bool renames_dump;      /* if the node has written it, and it is outdated */
+    uint64_t written_index; /* no later entry has changed data */
+};
+/* After the last write to the data directory. */
+void last_run_close(struct server *server, struct last_run_end end);
+
+/* Whether an operator has copied a backup in: while the node was stopped or, on a single node, at
+ * any time since the last start or save. */
 bool last_run_has_new_dump(const struct server *server);
+/* Whether the AOF was put there while the node was stopped. */
 bool last_run_has_new_aof(const struct server *server);
 /* Retires the AOF (aof_import.h) if it is exactly the one that this node has imported. Call it when
  * the first snapshot is stored. Each later start and clean shutdown does it again. */

@@ -1,12 +1,11 @@
 /* probe_check.c: see probe_check.h. The log is searched only at the first start of a build that
  * differs, or if the record is lost. */
 #include "src/server/persistence/probe_check.h"
+#include "src/server/disk/known_dumps.h"
 
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "src/replica/state/batch.h"
 #include "src/replica/state/snapshot.h"
@@ -40,25 +39,6 @@ static bool compute_alike(const struct probe_record *one, const struct probe_rec
         if (is_known && one->probes[level] != other->probes[level]) return false;
     }
     return true;
-}
-
-/* 0 without a readable snapshot, because the whole log is replayed then. */
-static uint64_t read_snapshot_index(void) {
-    enum { HEAD_SIZE = 1 << 20 };
-    int fd = open(SNAPSHOT_NAME, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return 0;
-    struct buffer room = {0};
-    char *bytes = buffer_reserve(&room, HEAD_SIZE);
-    ssize_t size = read(fd, bytes, HEAD_SIZE);
-    close(fd);
-    uint64_t index = 0;
-    struct snapshot_head head;
-    if (size > 0 && snapshot_head_peek(bytes_of(bytes, (size_t)size), &head) == ERROR_NONE) {
-        index = head.position.index;
-        snapshot_head_clear(&head);
-    }
-    buffer_clear(&room);
-    return index;
 }
 
 static bool inspect_entry(void *context, const char *image) {
@@ -113,7 +93,7 @@ static bool change_architecture(struct server *server, const char *previous,
 static struct offline_log_report search_log(const struct server *server,
                                             struct script_search *search) {
     search->registry = server->registry;
-    search->snapshot_index = read_snapshot_index();
+    search->snapshot_index = known_dumps_index(SNAPSHOT_NAME, NULL);
     return offline_log_visit(
         &server->identity, search->snapshot_index,
         (struct offline_log_visitor){.visit = inspect_entry, .context = search});

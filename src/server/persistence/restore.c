@@ -13,6 +13,7 @@
 #include "src/server/os/file_access.h"
 #include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/last_run.h"
+#include "src/server/persistence/logged_changes.h"
 
 #define FOLDER RESTORE_FOLDER
 #define FOLDER_UNDER_WAY RESTORE_FOLDER_UNDER_WAY
@@ -60,9 +61,18 @@ static void append_time(struct buffer *text, const char *name) {
     buffer_append_format(text, " (of %s)", date);
 }
 
-void restore_describe_step(const struct server *server, struct buffer *text) {
+/* The dump, under the name that a stop may have given it. NULL if there is none. */
+static const char *find_dump(const struct server *server, char outdated[static FILE_PATH_SIZE]) {
     const char *dump = dump_name(server);
-    if (own_files_have(dump) || !file_exists(dump)) {
+    if (own_files_have(dump)) return NULL;
+    if (file_exists(dump)) return dump;
+    return known_dumps_name_outdated(dump, outdated) ? outdated : NULL;
+}
+
+void restore_describe_step(const struct server *server, struct buffer *text) {
+    char outdated[FILE_PATH_SIZE];
+    const char *dump = find_dump(server, outdated);
+    if (dump == NULL) {
         buffer_append_format(text, "To restore a backup, copy it to");
     } else {
         buffer_append_format(text, "To restore %s/%s", server->directory, dump);
@@ -72,6 +82,14 @@ void restore_describe_step(const struct server *server, struct buffer *text) {
     buffer_append_format(
         text, " %s/" RESTORE_NAME " and restart; the current files are kept in a subdirectory",
         server->directory);
+}
+
+/* Whether this is a single node that never had a key. A password that a client has set counts too,
+ * because a restore would drop it. */
+static bool is_unused(const struct server *server) {
+    return identity_known(&server->identity).count == 1 && server->identity.initial == 0 &&
+           !CONFIG_IS_ON(&server->config, CLUSTER_ENABLED) &&
+           !logged_changes_may_follow(server, 0, COMMAND_DENYOOM | COMMAND_SCRIPTED);
 }
 
 /* A file that is new since the last run is an error, and any other is a warning. */
@@ -100,16 +118,14 @@ static bool accept_unloaded(const struct server *server, const char *name, const
 }
 
 /* What a Redis would load, and we don't. */
-static bool check_unloaded_files(const struct server *server, struct buffer *error) {
+static bool check_unloaded_files(const struct server *server, bool is_new, struct buffer *error) {
     const struct config *config = &server->config;
-    const char *dump = dump_name(server);
-    bool is_state = own_files_have(dump);
-    bool has_dump = !is_state && file_exists(dump);
-    bool is_foreign = has_dump && known_dumps_judge_strictly(dump) == DUMP_FOREIGN;
-    bool is_new =
-        is_foreign && known_dumps_judge(dump) != DUMP_TAKEN && last_run_has_new_dump(server);
+    char outdated[FILE_PATH_SIZE];
+    const char *dump = find_dump(server, outdated);
+    bool is_foreign =
+        is_new || (dump == dump_name(server) && known_dumps_judge_strictly(dump) == DUMP_FOREIGN);
     if (is_foreign && !accept_unloaded(server, dump, "rename it to", is_new, error)) return false;
-    if (has_dump && !is_foreign && identity_known(&server->identity).count == 1)
+    if (dump != NULL && !is_foreign && identity_known(&server->identity).count == 1)
         log_line(&server->log, LOG_LEVEL_NOTICE,
                  "Starting from the Raft log, and not from %s. To go back to that dump, for "
                  "example after a FLUSHALL, rename it to " RESTORE_NAME " and restart",
@@ -132,7 +148,13 @@ bool restore_judge(const struct server *server, bool *begins_anew, struct buffer
     if (!identity_is_founded(identity)) return true;
     if (!restore_is_wanted(server)) {
         restore_finish(server); /* if the last start could not */
-        return check_unloaded_files(server, error);
+        const char *dump = dump_name(server);
+        bool is_new = last_run_has_new_dump(server);
+        if (!is_new || strcmp(dump, RESTORE_NAME) == 0 || !is_unused(server) ||
+            !file_move(dump, RESTORE_NAME))
+            return check_unloaded_files(server, is_new, error);
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "Loading %s as " RESTORE_NAME ", because this node has never had a key", dump);
     }
     uint32_t members = identity_known(identity).count;
     *begins_anew = members == 1;
@@ -152,9 +174,11 @@ bool restore_judge(const struct server *server, bool *begins_anew, struct buffer
 /* `node` may be this start's own already, if a founding was interrupted. */
 static bool is_of_former_node(const void *context, const char *name) {
     const struct server *server = context;
+    char outdated[FILE_PATH_SIZE];
+    (void)known_dumps_name_outdated(dump_name(server), outdated);
     if (strcmp(name, "node") != 0)
         return own_files_are_state(name) || strcmp(name, dump_name(server)) == 0 ||
-               strcmp(name, RESTORE_UNDER_WAY) == 0;
+               strcmp(name, outdated) == 0 || strcmp(name, RESTORE_UNDER_WAY) == 0;
     struct identity former;
     return identity_load(&former) != ERROR_NONE ||
            memcmp(former.node, server->identity.node, sizeof(former.node)) != 0;

@@ -3,9 +3,9 @@
  *
  * The usual way with a Redis is to put it in as dump.rdb. That can't be taken for a wish here,
  * since such a file lies there all the time, and the log is newer: a start that finds one which it
- * does not know says that it is not loaded, and names this way. If the file was put there
- * while the node was stopped (last_run.h), start-up fails with that message, unless the node has
- * imported this very file: an init container may copy its seed in before every start.
+ * does not know says that it is not loaded, and names this way. If an operator has copied it in
+ * (last_run.h), start-up fails with that message, unless the node has imported this very file: an
+ * init container may copy its seed in before every start. A node that never had a key loads it.
  *
  * The dump is read whole before anything changes (import.h). Then all that made a node of the
  * directory moves into a folder of its own, and the directory is a new one that begins with data.

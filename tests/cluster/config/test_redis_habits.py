@@ -94,8 +94,9 @@ def test_copied_in(name, end):
 def test_newest_backup_copied_back():
     with single() as node:
         expect([ask(node, line) for line in ("SET key saved", "SAVE", "FLUSHALL")], ["+OK"] * 3, "a mistake")
+        backup = path(node).read_bytes()
         stop(node)
-        path(node).write_bytes(path(node).read_bytes())
+        path(node).write_bytes(backup)
         expect_refusal(node, "rename it to restore.rdb")
         path(node).rename(path(node, "restore.rdb"))
         start(node)
@@ -162,7 +163,7 @@ def test_older_backup_copied_back():
 
 
 def test_stale_files_are_reported():
-    with single() as node:
+    with single("--shutdown-on-sigterm", "nosave") as node:
         expect([ask(node, line) for line in ("SET key saved", "SAVE")], ["+OK"] * 2, "a dump")
         ask(node, "SET key later")
         stop(node)
@@ -286,7 +287,7 @@ def test_dump_at_shutdown():
         for number, (arguments, command, saves) in enumerate((
                 (points, None, True), (points, "SHUTDOWN", True), (points, "SHUTDOWN NOW", True),
                 (points, "SHUTDOWN NOSAVE", False), ([*points, "--shutdown-on-sigterm", "nosave"], None, False),
-                (["--shutdown-on-sigterm", "save"], None, True), ([], "SHUTDOWN", False))):
+                (["--shutdown-on-sigterm", "save"], None, True), ([], "SHUTDOWN NOSAVE", False))):
             start(node, *arguments)
             client = Connection(node)
             client.ask(f"SET key value-{number}")

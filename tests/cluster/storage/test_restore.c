@@ -69,12 +69,9 @@ Test(restore, a_dump_that_is_not_loaded_is_told_of_with_the_way, .fini = end) {
     run_there(0, "cp -p ../backup dump.rdb"); /* The very bytes and times that were there. */
     for (int round = 1; round <= 2; round++) {
         node_start(cluster, 0);
-        node_await_serving(cluster, 0);
+        node_expect_refused(cluster, 0, "To restore it, rename it to restore.rdb");
         cr_expect_eq(node_count_logged(cluster, 0, said), round);
-        expect_value(0, "new");
-        node_signal(cluster, 0, SIGTERM);
     }
-    cr_expect(node_logged(cluster, 0, "To restore it, rename it to restore.rdb"));
     /* Done so, it is; what was there is kept, and opens again. */
     run_there(0, "mv dump.rdb restore.rdb");
     node_start(cluster, 0);

@@ -89,7 +89,7 @@ static uint64_t link_some(const struct storages *storages, struct key_graph *gra
 }
 
 /* Empties the highest slot. Returns the units spent, which are 0 if the graph is dense enough.
- * During a restore, no sweep frees the lower slots. */
+ * A restore would not find a vector that moves. */
 static uint64_t compact_one(struct key_graph *graph) {
     if (key_graph_is_restoring(graph)) return 0;
     if (graph->slots_used <= vector_graph_slots_wanted(graph->graph)) return 0;
@@ -97,10 +97,13 @@ static uint64_t compact_one(struct key_graph *graph) {
     uint32_t slot = --graph->slots_used;
     uint32_t *owner = (uint32_t *)(uintptr_t)vector_store_owner(store, slot);
     if (owner == NULL) return 1;
-    struct bytes vector = vector_store_vector(store, slot);
-    key_graph_add(graph, vector, owner);
+    struct buffer vector = {0};
+    buffer_append_bytes(&vector, vector_store_vector(store, slot));
     vector_graph_remove(graph->graph, slot);
-    return UNITS_PER_TURN + vector.size / MOVED_BYTES_PER_UNIT;
+    key_graph_add(graph, buffer_bytes(&vector), owner);
+    uint64_t units = UNITS_PER_TURN + vector.size / MOVED_BYTES_PER_UNIT;
+    buffer_clear(&vector);
+    return units;
 }
 
 bool key_graphs_have_work(const struct storages *storages) {

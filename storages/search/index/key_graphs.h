@@ -11,7 +11,7 @@ struct command_call;
 struct storages;
 
 /* The owner of each vector is the address of a uint32_t that has its slot. The work moves vectors
- * to lower slots, so that a shrinking graph frees its memory. */
+ * to lower slots, if the graph has shrunk so much that most slots are free. */
 struct key_graph {
     struct ring busy; /* first; with storages->busy_graphs while it may have work */
     struct vector_graph *graph;

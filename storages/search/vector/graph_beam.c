@@ -123,7 +123,7 @@ uint64_t beam_memory_bound(const struct vector_graph *graph, uint32_t most_width
 static void prefetch_vector(const struct vector_store *store, uint32_t slot, uint32_t from,
                             uint32_t to) {
     const char *start = slot_address(store, slot) + store->owner_offset;
-    uint32_t size = store->slot_size - store->owner_offset;
+    uint32_t size = store->records.item_size - store->owner_offset;
     for (uint32_t at = from; at < to && at < size + LINE_SIZE - 1; at += LINE_SIZE)
         prefetch_line(start + (at < size ? at : size - 1));
 }

@@ -6,7 +6,7 @@
 #include "storages/search/vector/vector_graph_internal.h"
 
 enum { SPARE_LINKS = 2 }; /* in each list, for connect_all() */
-enum { BYTES_PER_SLOT = 96 };
+enum { BYTES_PER_SLOT = 8, BYTES_PER_VECTOR = 88 };
 
 struct builder {
     const struct vector_graph *graph;
@@ -140,6 +140,6 @@ void mutual_links_clear(struct mutual_links *links) {
 }
 
 uint64_t mutual_links_memory(const struct vector_graph *graph) {
-    return vector_store_span(graph->store) *
-           (BYTES_PER_SLOT + 2 * sizeof(uint32_t) * (uint64_t)list_room(graph, 0));
+    return (uint64_t)vector_store_span(graph->store) * BYTES_PER_SLOT +
+           graph->store->records.count * (BYTES_PER_VECTOR + 2 * sizeof(uint32_t) * (uint64_t)list_room(graph, 0));
 }

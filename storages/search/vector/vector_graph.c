@@ -5,6 +5,8 @@
 #include "storages/search/vector/vector_graph_internal.h"
 
 enum { UNITS_PER_DISTANCE = 24, BYTES_PER_UNIT = 24, SLOTS_PER_ALLOCATION = 16 };
+/* A free slot takes only a few bytes, but a vector that changes its slot loses its links. */
+enum { SLOTS_PER_VECTOR = 4 };
 
 _Static_assert(offsetof(struct graph_node, level) < FIRST_LIST_OFFSET, "the list follows the node");
 
@@ -199,10 +201,8 @@ bool vector_graph_prefer(struct vector_graph *graph, uint32_t slot) {
     return false;
 }
 
-/* The eighth exceeds the removed vectors that wait for a sweep. */
 uint64_t vector_graph_slots_wanted(const struct vector_graph *graph) {
-    const struct vector_store *store = graph->store;
-    return (uint64_t)store->count + store->count / 8 + store->slots_per_block;
+    return (uint64_t)graph->store->records.count * SLOTS_PER_VECTOR;
 }
 
 /* --- reporting -------------------------------------------------------------------------------- */

@@ -40,8 +40,7 @@ void vector_graph_tune(struct vector_graph *graph, const struct vector_kernels *
                        uint32_t build_width);
 /* Returns false if the vector is unlinked. It is then the next one to be linked. */
 bool vector_graph_prefer(struct vector_graph *graph, uint32_t slot);
-/* The vectors from this slot on should move to free slots, so that their blocks can be freed. If
- * the graph has no work, a new vector gets a lower slot. */
+/* If a vector has a slot from this one on, most lower ones are free, and a new vector gets one. */
 uint64_t vector_graph_slots_wanted(const struct vector_graph *graph);
 
 /* The highest level; 0 without links. */

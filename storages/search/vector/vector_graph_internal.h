@@ -26,7 +26,7 @@ struct link_list {
     uint32_t slots[];
 };
 
-/* The beginning of a slot. The list of level 0 follows, with twice the room of the others. */
+/* The beginning of a record. The list of level 0 follows, with twice the room of the others. */
 struct graph_node {
     uint32_t *tower;    /* the lists of the levels from 1 on; or NULL */
     uint32_t next_copy; /* or NO_SLOT; a node has its first copy here */
@@ -108,7 +108,7 @@ static inline bool list_has(const struct link_list *list, uint32_t slot) {
     return has;
 }
 
-/* It is valid until the next vector is added. */
+/* It is valid until the next vector is added or freed. */
 static inline struct vector_probe node_probe(const struct vector_graph *graph, uint32_t slot) {
     const char *address = slot_address(graph->store, slot);
     return (struct vector_probe){graph->kernel, graph->store->shape,

@@ -1,29 +1,69 @@
 /* vector_store.c: see vector_store.h.
  *
- * A free slot has the number of the block's next free slot in place of the vector. A new vector
- * goes into the first block that has room, so that the last blocks of a shrinking store get empty.
- */
+ * The last record takes the place of a released one, so memory follows the number of vectors
+ * whichever are removed. Links and owners name slots, so they do not notice that. A new vector gets
+ * the lowest free slot. */
 #include "storages/search/vector/vector_store.h"
 
 #include "base/memory.h"
 #include "storages/search/vector/vector_store_internal.h"
 
-#ifdef HAMOK_TINY_LIMITS
-enum { BLOCK_BYTES = 128 };
-#else
-enum { BLOCK_BYTES = 256 << 10 };
-#endif
+/* --- arrays ----------------------------------------------------------------------------------- */
 
-static const struct block empty_block = {.first_free = NO_SLOT};
-
-static uint64_t *full_word(const struct vector_store *store, uint32_t block) {
-    return (uint64_t *)(void *)store->full_blocks.data + block / 64;
+static uint32_t block_count(const struct block_array *array) {
+    return (uint32_t)(array->blocks.size / sizeof(char *));
 }
 
+static char *array_item(const struct block_array *array, uint32_t at) {
+    return array_blocks(array)[at / array->items_per_block] +
+           (size_t)(at % array->items_per_block) * array->item_size;
+}
+
+static size_t array_memory(const struct block_array *array) {
+    size_t blocks = block_count(array);
+    size_t items = blocks == 0 ? 0 : (blocks - 1) * array->items_per_block + array->last_capacity;
+    return items * array->item_size + array->blocks.capacity;
+}
+
+static void release_last_block(struct block_array *array) {
+    memory_release(array_blocks(array)[block_count(array) - 1]);
+    array->blocks.size -= sizeof(char *);
+    array->last_capacity = array->items_per_block;
+    buffer_trim(&array->blocks);
+}
+
+static bool array_clear_some(struct block_array *array, uint64_t *budget) {
+    for (; block_count(array) > 0 && *budget > 0; (*budget)--)
+        release_last_block(array);
+    if (block_count(array) > 0) return false;
+    buffer_clear(&array->blocks);
+    return true;
+}
+
+/* Adds at most one item. Returns the number of items at the end that may have moved. */
+static uint32_t array_set_count(struct block_array *array, uint32_t count) {
+    uint32_t per_block = array->items_per_block;
+    uint32_t blocks = count == 0 ? 0 : (count - 1) / per_block + 1;
+    array->count = count;
+    while (block_count(array) > blocks)
+        release_last_block(array);
+    if (count == 0) return 0;
+    if (block_count(array) < blocks) {
+        buffer_append(&array->blocks, &(char *){NULL}, sizeof(char *));
+        array->last_capacity = 0;
+    }
+    uint32_t used = count - (blocks - 1) * per_block;
+    if (used <= array->last_capacity && array->last_capacity - used <= count / 2) return 0;
+    array->last_capacity = used + count / 4 < per_block ? used + count / 4 : per_block;
+    char **last = &array_blocks(array)[blocks - 1];
+    *last = memory_resize(*last, (size_t)array->last_capacity * array->item_size);
+    return used;
+}
+
+/* --- slots ------------------------------------------------------------------------------------ */
+
 char *store_find_slot(const struct vector_store *store, uint32_t slot) {
-    uint32_t number = slot / store->slots_per_block, at = slot % store->slots_per_block;
-    if (number >= block_count(store) || at >= block_at(store, number)->span) return NULL;
-    return slot_in(store, block_at(store, number), at);
+    return slot < store->addresses.count ? slot_address(store, slot) : NULL;
 }
 
 static char *used_slot(const struct vector_store *store, uint32_t slot) {
@@ -38,8 +78,13 @@ struct vector_store *store_create_with_nodes(struct vector_shape shape, uint32_t
     store->shape = shape;
     store->owner_offset = node_size;
     store->vector_offset = node_size + OWNER_SIZE + (shape.metric == VECTOR_COSINE ? NORM_SIZE : 0);
-    store->slot_size = store->vector_offset + (uint32_t)(vector_size(shape) + 7) / 8 * 8;
-    store->slots_per_block = store->slot_size < BLOCK_BYTES ? BLOCK_BYTES / store->slot_size : 1;
+    uint32_t size =
+        store->vector_offset + (uint32_t)(vector_size(shape) + sizeof(uint32_t) + 7) / 8 * 8;
+    store->records = (struct block_array){
+        .item_size = size,
+        .items_per_block = size < RECORD_BLOCK_BYTES ? RECORD_BLOCK_BYTES / size : 1};
+    store->addresses =
+        (struct block_array){.item_size = sizeof(char *), .items_per_block = ADDRESSES_PER_BLOCK};
     return store;
 }
 
@@ -47,77 +92,70 @@ struct vector_store *vector_store_create(struct vector_shape shape) {
     return store_create_with_nodes(shape, 0);
 }
 
-static void release_block(struct vector_store *store, struct block *block) {
-    store->allocated_slots -= block->capacity;
-    memory_release(block->slots);
-    *block = empty_block;
-}
-
 bool vector_store_destroy_some(struct vector_store *store, uint64_t *budget) {
-    for (; block_count(store) > 0 && *budget > 0; (*budget)--) {
-        release_block(store, block_at(store, block_count(store) - 1));
-        store->blocks.size -= sizeof(struct block);
-    }
-    if (block_count(store) > 0) return false;
-    buffer_clear(&store->blocks);
-    buffer_clear(&store->full_blocks);
+    if (!array_clear_some(&store->records, budget) || !array_clear_some(&store->addresses, budget))
+        return false;
+    slot_set_clear(&store->free);
     memory_release(store);
     return true;
 }
 
 size_t vector_store_memory(const struct vector_store *store) {
-    return sizeof(*store) + store->allocated_slots * store->slot_size + store->blocks.capacity +
-           store->full_blocks.capacity;
+    return sizeof(*store) + array_memory(&store->records) + array_memory(&store->addresses) +
+           store->free.words.capacity;
 }
 
 uint32_t vector_store_count(const struct vector_store *store) {
     return store->count;
 }
 
-/* Appends a block if all are full. */
-static uint32_t first_block_with_room(struct vector_store *store) {
-    uint32_t number = 0;
-    for (;; number += 64) {
-        if (number / 8 == store->full_blocks.size) buffer_append_u64(&store->full_blocks, 0);
-        if (*full_word(store, number) != UINT64_MAX) break;
-    }
-    number += (uint32_t)__builtin_ctzll(~*full_word(store, number));
-    if (number == block_count(store)) {
-        CHECK(((uint64_t)number + 1) * store->slots_per_block < NO_SLOT);
-        buffer_append(&store->blocks, &empty_block, sizeof(empty_block));
-    }
-    return number;
+static char *number_in(const struct vector_store *store, char *record) {
+    return record + store->records.item_size - sizeof(uint32_t);
 }
 
-/* At most doubles the store, so that a small store has small blocks. */
-static void grow_block(struct vector_store *store, struct block *block) {
-    uint64_t wanted = (uint64_t)block->capacity + (store->count > 0 ? store->count : 1);
-    uint32_t capacity = wanted < store->slots_per_block ? (uint32_t)wanted : store->slots_per_block;
-    block->slots = memory_resize(block->slots, (size_t)capacity * store->slot_size);
-    store->allocated_slots += capacity - block->capacity;
-    block->capacity = capacity;
+static void note_address(struct vector_store *store, char *record) {
+    *address_of_slot(store, load_u32(number_in(store, record))) = record;
+}
+
+/* The caller fills a new record, and notes its address. */
+static void set_record_count(struct vector_store *store, uint32_t count) {
+    uint32_t kept = count < store->records.count ? count : store->records.count;
+    for (uint32_t at = count - array_set_count(&store->records, count); at < kept; at++)
+        note_address(store, array_item(&store->records, at));
 }
 
 static uint32_t take_slot(struct vector_store *store) {
-    uint32_t number = first_block_with_room(store);
-    struct block *block = block_at(store, number);
-    uint32_t at = block->first_free;
-    if (at != NO_SLOT) {
-        block->first_free = load_u32(slot_in(store, block, at) + store->vector_offset);
-    } else {
-        if (block->span == block->capacity) grow_block(store, block);
-        at = block->span++;
+    uint32_t slot = slot_set_next(&store->free, store->free_from);
+    if (slot == NO_SLOT) {
+        slot = store->addresses.count;
+        CHECK(slot < NO_SLOT - 1);
+        (void)array_set_count(&store->addresses, slot + 1);
     }
-    store->count++;
-    if (++block->count == store->slots_per_block) *full_word(store, number) |= 1ull << number % 64;
-    return number * store->slots_per_block + at;
+    slot_set_remove(&store->free, slot);
+    store->free_from = slot + 1;
+    return slot;
+}
+
+static void free_slot(struct vector_store *store, uint32_t slot) {
+    *address_of_slot(store, slot) = NULL;
+    slot_set_add(&store->free, slot);
+    if (slot < store->free_from) store->free_from = slot;
+    uint32_t span = store->addresses.count;
+    while (span > 0 && slot_address(store, span - 1) == NULL)
+        slot_set_remove(&store->free, --span);
+    (void)array_set_count(&store->addresses, span);
+    if (span == 0) slot_set_clear(&store->free);
 }
 
 uint32_t vector_store_add(struct vector_store *store, struct bytes vector, uint64_t owner) {
     CHECK(vector.size == vector_size(store->shape));
     CHECK(owner != 0);
     uint32_t slot = take_slot(store);
-    char *at = store_find_slot(store, slot);
+    set_record_count(store, store->records.count + 1);
+    char *at = array_item(&store->records, store->records.count - 1);
+    store_u32(number_in(store, at), slot);
+    note_address(store, at);
+    store->count++;
     memset(at, 0, store->owner_offset);
     store_u64(at + store->owner_offset, owner);
     if (store->shape.metric == VECTOR_COSINE)
@@ -135,16 +173,10 @@ void store_retire(struct vector_store *store, uint32_t slot) {
 void store_release(struct vector_store *store, uint32_t slot) {
     char *at = store_find_slot(store, slot);
     CHECK(at != NULL && slot_owner(store, at) == 0);
-    uint32_t number = slot / store->slots_per_block;
-    struct block *block = block_at(store, number);
-    store_u32(at + store->vector_offset, block->first_free);
-    block->first_free = slot % store->slots_per_block;
-    *full_word(store, number) &= ~(1ull << number % 64);
-    if (--block->count > 0) return;
-    release_block(store, block);
-    while (block_count(store) > 0 && block_at(store, block_count(store) - 1)->count == 0)
-        store->blocks.size -= sizeof(struct block);
-    buffer_trim(&store->blocks);
+    const char *last = array_item(&store->records, store->records.count - 1);
+    if (at != last) note_address(store, memcpy(at, last, store->records.item_size));
+    set_record_count(store, store->records.count - 1);
+    free_slot(store, slot);
 }
 
 void vector_store_remove(struct vector_store *store, uint32_t slot) {
@@ -153,11 +185,8 @@ void vector_store_remove(struct vector_store *store, uint32_t slot) {
 }
 
 uint32_t store_next_slot(const struct vector_store *store, uint32_t from) {
-    uint32_t at = from % store->slots_per_block;
-    for (uint32_t number = from / store->slots_per_block; number < block_count(store); number++) {
-        if (at < block_at(store, number)->span) return number * store->slots_per_block + at;
-        at = 0;
-    }
+    for (uint32_t slot = from; slot < store->addresses.count; slot++)
+        if (slot_address(store, slot) != NULL) return slot;
     return NO_SLOT;
 }
 
@@ -175,9 +204,7 @@ void vector_store_set_owner(struct vector_store *store, uint32_t slot, uint64_t 
 }
 
 uint32_t vector_store_span(const struct vector_store *store) {
-    if (block_count(store) == 0) return 0;
-    uint32_t last = block_count(store) - 1;
-    return last * store->slots_per_block + block_at(store, last)->span;
+    return store->addresses.count;
 }
 
 uint64_t vector_store_owner(const struct vector_store *store, uint32_t slot) {

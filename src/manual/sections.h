@@ -352,7 +352,7 @@
     DIRECTIVE(SEARCH_DEFAULT_DIALECT,                                                              \
         "The syntax of a query that has no DIALECT.")                                              \
     DIRECTIVE(SEARCH_TIMEOUT,                                                                      \
-        "Milliseconds after which a query fails, unless it has a TIMEOUT. 0 means the maximum.")   \
+        "Milliseconds after which a query without TIMEOUT, or VSIM, fails. 0 means the maximum.")   \
     DIRECTIVE(SEARCH_MAX_SEARCH_RESULTS,                                                           \
         "The most results that the LIMIT of FT.SEARCH may ask for.")                               \
     DIRECTIVE(SEARCH_MIN_PREFIX,                                                                   \

@@ -378,6 +378,8 @@ static bool run_command(struct apply *apply, const struct command_record *record
         return true;
     }
     complete_call(apply, record, &call);
+    call.is_for_client_only = in_transaction && command->place == COMMAND_READ &&
+                              apply->remote == NULL && !apply->transaction.has_measured;
     struct buffer undo = {0};
     bool is_guarded = UNLIKELY(apply_guards_pop(apply, command));
     if (is_guarded && !apply_prepare_blocking(apply, record, session, &call, &undo)) return true;

@@ -52,16 +52,14 @@ static void on_commit(void *driver) {
     watchdog_note_presence(server->watchdog, &presence);
 }
 
-/* Every node runs a logged command, so another leader would not help. It does for any other. */
-static void note_progress(const struct server *server, bool is_logged) {
+/* Every node runs a logged command, so another leader would not help. It may for any other. */
+static void note_progress(void *driver, bool keeps_lead) {
+    const struct server *server = driver;
     if (server->replica == NULL ||
         storages_level(replica_storages(server->replica)) < LEVEL_OF_LONG_QUERIES)
         return;
-    watchdog_note_progress(server->watchdog, is_logged || !replica_is_replaceable(server->replica));
-}
-
-static void on_query_progress(void *driver) {
-    note_progress(driver, false);
+    watchdog_note_progress(server->watchdog,
+                           keeps_lead || !replica_is_replaceable(server->replica));
 }
 
 /* --- exiting ---------------------------------------------------------------------------------- */
@@ -334,5 +332,5 @@ void busy_configure(struct server *server, struct replica_config *config) {
                                                  .rolls_back = on_rollback,
                                                  .driver = server};
     config->note_commit = on_commit;
-    config->search.note_progress = on_query_progress;
+    config->search.note_progress = note_progress;
 }

@@ -2,11 +2,21 @@
  * pass over the attributes reads all fields before the program runs. */
 #include "storages/vector_set/attribute_filter.h"
 
+#include "base/memory.h"
+#include "base/table.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/structures/power.h"
 #include "storages/vector_set/attribute_program.h"
 
 enum { COST_OF_FILTER_STEP = 2, COST_OF_SUBSTRING = 8 };
+enum { INDEXED_COUNT_MIN = 16 }; /* A shorter list is not worth the memory of its tables. */
+
+/* Both tables have constants of one list. */
+struct tuple_index {
+    struct table *texts;   /* its strings */
+    struct table *numbers; /* one for each numeric value; a string only if no number has it */
+    bool has_number;
+};
 
 /* A string that is not a number counts as 0. */
 static inline double number_of_value(struct attribute_scan *scan, struct attribute_value *value) {
@@ -46,11 +56,78 @@ static bool array_has_value(struct attribute_scan *scan, struct bytes array,
     return is_found;
 }
 
+/* --- long lists ------------------------------------------------------------------------------- */
+
+static struct bytes text_of_constant(const void *constant) {
+    return ((const struct attribute_value *)constant)->text;
+}
+
+static struct bytes number_of_constant(const void *constant) {
+    return bytes_of(&((const struct attribute_value *)constant)->number, sizeof(double));
+}
+
+static void index_constant(struct tuple_index *index, struct attribute_value *constant) {
+    bool is_number = constant->kind == ATTRIBUTE_NUMBER;
+    index->has_number |= is_number;
+    if (!is_number && table_find(index->texts, constant->text) == TABLE_NONE)
+        table_add(index->texts, constant);
+    if (isnan(constant->number)) return;
+    if (constant->number == 0) constant->number = 0; /* -0 equals 0 */
+    uint32_t position = table_find(index->numbers, number_of_constant(constant));
+    if (position == TABLE_NONE)
+        table_add(index->numbers, constant);
+    else if (is_number)
+        (void)table_replace(index->numbers, position, constant);
+}
+
+void attribute_filter_index_lists(struct attribute_filter *filter, uint64_t hash_seed) {
+    struct attribute_value *constants = (void *)filter->constants.data;
+    for (size_t i = 0; i < filter->constants.size / sizeof(*constants); i++) {
+        struct attribute_value *list = &constants[i];
+        if (list->kind != ATTRIBUTE_TUPLE || list->tuple.count < INDEXED_COUNT_MIN) continue;
+        struct tuple_index *index = list->tuple.index = memory_allocate(sizeof(*index));
+        *index = (struct tuple_index){.texts = table_create(text_of_constant, hash_seed),
+                                      .numbers = table_create(number_of_constant, hash_seed)};
+        for (uint32_t k = 0; k < list->tuple.count; k++)
+            index_constant(index, &constants[list->tuple.first + k]);
+    }
+}
+
+void attribute_filter_destroy_indexes(struct attribute_filter *filter) {
+    const struct attribute_value *constants = (void *)filter->constants.data;
+    for (size_t i = 0; i < filter->constants.size / sizeof(*constants); i++) {
+        if (constants[i].kind != ATTRIBUTE_TUPLE || constants[i].tuple.index == NULL) continue;
+        table_destroy(constants[i].tuple.index->texts);
+        table_destroy(constants[i].tuple.index->numbers);
+        memory_release(constants[i].tuple.index);
+    }
+}
+
+/* Whether values_are_equal() holds for any constant of the list. */
+static bool index_has_value(struct attribute_scan *scan, const struct attribute_value *list,
+                            struct attribute_value *wanted) {
+    const struct tuple_index *index = list->tuple.index;
+    bool is_string = wanted->kind == ATTRIBUTE_STRING;
+    uint64_t units = 2 * cost_of_table_lookup(list->tuple.count) +
+                     (is_string ? cost_of_bytes(wanted->text.size) : 0);
+    if (wanted->kind == ATTRIBUTE_NULL || !attribute_spend(scan, units)) return false;
+    if (is_string && table_find(index->texts, wanted->text) != TABLE_NONE) return true;
+    if (is_string && !index->has_number) return false;
+    double number = number_of_value(scan, wanted);
+    if (number == 0) number = 0;
+    const struct attribute_value *found =
+        table_get(index->numbers, bytes_of(&number, sizeof(number)));
+    return found != NULL && (!is_string || found->kind == ATTRIBUTE_NUMBER);
+}
+
+/* --- the program ------------------------------------------------------------------------------ */
+
 static bool value_is_in(struct attribute_filter *filter, struct attribute_value *part,
                         const struct attribute_value *whole) {
     struct attribute_scan *scan = &filter->scan;
     if (whole->kind == ATTRIBUTE_ARRAY) return array_has_value(scan, whole->text, part);
     if (whole->kind == ATTRIBUTE_TUPLE) {
+        if (whole->tuple.index != NULL) return index_has_value(scan, whole, part);
         struct attribute_value *constants = (void *)filter->constants.data;
         size_t i = 0, count = whole->tuple.count;
         while (i < count && !values_are_equal(scan, part, &constants[whole->tuple.first + i]))

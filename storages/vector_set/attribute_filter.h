@@ -21,6 +21,10 @@ struct attribute_filter;
 struct attribute_filter *attribute_filter_parse(struct bytes text, struct buffer *error);
 void attribute_filter_destroy(struct attribute_filter *filter); /* NULL is allowed. */
 
+/* Makes the test of a long list take constant time. That changes the counted units, but no result.
+ * The seed affects neither. Call it at most once. */
+void attribute_filter_index_lists(struct attribute_filter *filter, uint64_t hash_seed);
+
 /* A match then asks before it allocates memory. A refusal is an error whose text is empty. */
 void attribute_filter_limit_memory(struct attribute_filter *filter,
                                    bool (*may_allocate)(void *context, uint64_t bytes),

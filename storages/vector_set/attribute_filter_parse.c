@@ -138,7 +138,8 @@ static bool parse_filter_scalar(struct filter_parser *parser) {
 }
 
 static bool parse_filter_tuple(struct filter_parser *parser) {
-    struct attribute_value value = {.kind = ATTRIBUTE_TUPLE, .tuple = {count_constants(parser), 0}};
+    struct attribute_value value = {.kind = ATTRIBUTE_TUPLE,
+                                    .tuple = {.first = (uint32_t)count_constants(parser)}};
     for (parser->at++; peek_filter(parser) != ']'; value.tuple.count++) {
         if (!parse_filter_scalar(parser)) return false;
         if (peek_filter(parser) == ',')
@@ -237,6 +238,7 @@ struct attribute_filter *attribute_filter_parse(struct bytes text, struct buffer
 
 void attribute_filter_destroy(struct attribute_filter *filter) {
     if (filter == NULL) return;
+    attribute_filter_destroy_indexes(filter);
     buffer_clear(&filter->steps);
     buffer_clear(&filter->constants);
     buffer_clear(&filter->scan.unescaped);

@@ -42,3 +42,5 @@ struct attribute_filter {
     struct attribute_scan scan;
     char text[]; /* ends with a zero; names and constants point into it */
 };
+
+void attribute_filter_destroy_indexes(struct attribute_filter *filter);

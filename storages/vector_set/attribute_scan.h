@@ -28,7 +28,8 @@ struct attribute_value {
     union {
         struct bytes text;
         struct {
-            size_t first, count; /* in the constants of the filter */
+            uint32_t first, count;     /* in the constants of the filter */
+            struct tuple_index *index; /* or NULL */
         } tuple;
     };
 };

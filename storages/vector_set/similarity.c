@@ -14,6 +14,8 @@ enum { COST_OF_SCANNED = 12, SCANNED_BYTES_PER_UNIT = 24, COST_OF_KEPT = 40 };
 enum { EXACT_UNITS_MAX = 20000 };
 /* Redis examines FILTER-EF nodes, by default 100 for each result, and also their neighbors. */
 enum { FILTER_EFFORT_PER_RESULT = 100, CANDIDATES_PER_EFFORT = 8, WIDENING = 4 };
+/* A search may take as long as the scan that follows it, and both twice as long as expected. */
+enum { SCANS_ALLOWED = 4 };
 enum { EXTRA_WIDTH = 4, EXTRA_WIDTH_DIVISOR = 4 };
 
 /* --- distances -------------------------------------------------------------------------------- */
@@ -45,7 +47,7 @@ float yardstick_distance(const struct yardstick *yardstick, const struct vector_
 /* --- the nearest candidates ------------------------------------------------------------------- */
 
 struct finding {
-    struct command_call *call;
+    struct key_query *running;
     const struct similarity_query *query;
     struct yardstick yardstick;
     uint64_t wanted;      /* at most the size of the set */
@@ -74,6 +76,10 @@ static void trim(struct finding *finding) {
     finding->worst = all[finding->wanted - 1];
 }
 
+static bool may_work(struct finding *finding, uint64_t units) {
+    return work_try(finding->running->call, units) && key_query_spend(finding->running, units);
+}
+
 /* Returns false if the work is refused. */
 static bool offer(struct finding *finding, const struct vector_element *element) {
     const struct similarity_query *query = finding->query;
@@ -88,7 +94,7 @@ static bool offer(struct finding *finding, const struct vector_element *element)
         buffer_append(finding->found, &offered, sizeof(offered));
         if (found_count(finding) == 2 * finding->wanted) trim(finding);
     }
-    return work_try(finding->call, units);
+    return may_work(finding, units);
 }
 
 static void forget_found(struct finding *finding) {
@@ -104,7 +110,7 @@ static bool spend(void *context, uint64_t units, uint64_t bytes) {
     if (units > finding->units_left || bytes > finding->bytes_left) return false;
     finding->units_left -= units;
     finding->bytes_left -= bytes;
-    return work_try(finding->call, units);
+    return may_work(finding, units);
 }
 
 /* Returns false if a scan has to answer. Sets *is_final if a wider search would add nothing. A
@@ -146,8 +152,8 @@ static bool search_graph(struct finding *finding) {
     uint64_t width_max = effort < size ? effort * CANDIDATES_PER_EFFORT : size;
     uint64_t width = query->width > finding->wanted ? query->width : finding->wanted;
     struct vector_probe *probe =
-        vector_probe_create(key_graphs_kernels(finding->call->storages), format_shape(set->format),
-                            query->vector.bytes);
+        vector_probe_create(key_graphs_kernels(finding->running->call->storages),
+                            format_shape(set->format), query->vector.bytes);
     bool is_final = false;
     while (!is_final && width < size / 2 &&
            search_once(finding, probe, (uint32_t)width, &is_final)) {
@@ -160,31 +166,36 @@ static bool search_graph(struct finding *finding) {
 
 /* --- the query -------------------------------------------------------------------------------- */
 
-static bool scan(struct finding *finding, uint64_t units) {
+static bool scan(struct finding *finding, uint64_t units_each) {
     const struct table *table = finding->yardstick.set->table;
     forget_found(finding);
-    bool may_continue = work_try(finding->call, units);
+    bool may_continue = work_try(finding->running->call, units_each * table_size(table));
     for (uint32_t i = 0; may_continue && i < table_size(table); i++)
-        may_continue = offer(finding, table_at(table, i));
+        may_continue =
+            key_query_spend(finding->running, units_each) && offer(finding, table_at(table, i));
     return may_continue;
 }
 
-bool similarity_find(struct command_call *call, const struct vector_set *set,
+bool similarity_find(struct key_query *running, const struct vector_set *set,
                      const struct similarity_query *query, struct buffer *found) {
+    struct command_call *call = running->call;
     uint64_t size = table_size(set->table), wanted = query->count < size ? query->count : size;
     if (!allowance_require_temporary(call, 4 * wanted * sizeof(struct similar))) return false;
-    uint64_t units = size * (COST_OF_SCANNED + query->vector.bytes.size / SCANNED_BYTES_PER_UNIT);
+    uint64_t units_each = COST_OF_SCANNED + query->vector.bytes.size / SCANNED_BYTES_PER_UNIT;
+    uint64_t units = size * units_each;
+    /* A query must not time out only because the set is not linked yet, or it runs in the log. */
+    if (!query->is_exact) running->guard.limit_us += SCANS_ALLOWED * units / GUARD_UNITS_PER_US;
     struct finding finding = {
-        .call = call,
+        .running = running,
         .query = query,
         .yardstick = yardstick_create(set, query->vector, key_graphs_kernels(call->storages)),
         .wanted = wanted,
         .found = found,
         .units_left = units,
         .bytes_left = allowance_scratch_room(call)};
-    bool may_estimate = call->is_node_local && !query->is_exact && units > EXACT_UNITS_MAX;
-    bool has_found = ((may_estimate && search_graph(&finding)) || scan(&finding, units)) &&
-                     work_try(call, cost_of_sorting(wanted, wanted));
+    bool may_estimate = running->is_local && !query->is_exact && units > EXACT_UNITS_MAX;
+    bool has_found = ((may_estimate && search_graph(&finding)) || scan(&finding, units_each)) &&
+                     may_work(&finding, cost_of_sorting(wanted, wanted));
     if (has_found) trim(&finding);
     yardstick_clear(&finding.yardstick);
     return has_found;

@@ -33,7 +33,7 @@ struct similar {
 };
 
 /* Fills `found` with a struct similar for each result, ordered by distance and then by name. Only a
- * node-local call uses the graph. Otherwise the results and the counted work are equal on all
- * nodes. Returns false if the command is refused, for its work or its memory. */
-bool similarity_find(struct command_call *call, const struct vector_set *set,
+ * local query uses the graph. Otherwise the results and the counted work are equal on all nodes.
+ * Returns false if the command is refused, for its work, its time or its memory. */
+bool similarity_find(struct key_query *running, const struct vector_set *set,
                      const struct similarity_query *query, struct buffer *found) MUST_USE;

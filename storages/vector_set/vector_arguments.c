@@ -4,6 +4,8 @@
 #include "base/number.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/item.h"
+#include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/work.h"
 
 enum { COUNT_DEFAULT = 10, SEARCH_WIDTH_DEFAULT = 100, COST_OF_FILTER_BYTE = 10 };
@@ -105,17 +107,21 @@ static bool may_allocate(void *call, uint64_t bytes) {
     return allowance_require_temporary(call, bytes);
 }
 
-static bool parse_filter(struct command_call *call, struct bytes text,
+static bool parse_filter(struct key_query *running, struct bytes text,
                          struct attribute_filter **filter) {
+    struct command_call *call = running->call;
     struct buffer error = {0};
     attribute_filter_destroy(*filter);
     *filter = NULL;
     uint64_t parsed = text.size > ATTRIBUTE_FILTER_SIZE_MAX ? 0 : text.size;
     if (!work_try(call, parsed * COST_OF_FILTER_BYTE) ||
+        !key_query_spend(running, parsed * COST_OF_FILTER_BYTE) ||
         !allowance_require_temporary(call, parsed * ATTRIBUTE_FILTER_MEMORY_PER_BYTE))
         return false;
     *filter = attribute_filter_parse(text, &error);
     if (*filter != NULL) {
+        if (running->is_local || storages_level(call->storages) >= LEVEL_OF_BOUNDED_VSIM)
+            attribute_filter_index_lists(*filter, storages_hash_seed(call->storages));
         attribute_filter_limit_memory(*filter, may_allocate, call);
         return true;
     }
@@ -124,12 +130,13 @@ static bool parse_filter(struct command_call *call, struct bytes text,
     return false;
 }
 
-static bool parse_valued_option(struct command_call *call, uint32_t at,
+static bool parse_valued_option(struct key_query *running, uint32_t at,
                                 struct similarity_query *query) {
+    struct command_call *call = running->call;
     static const char syntax_error[] = "ERR syntax error in VSIM command";
     if (at + 1 == call->count) return refuse(call, syntax_error);
     struct bytes value = call->args[at + 1];
-    if (command_option(call, at, "FILTER")) return parse_filter(call, value, &query->filter);
+    if (command_option(call, at, "FILTER")) return parse_filter(running, value, &query->filter);
     if (command_option(call, at, "COUNT")) {
         query->count = positive(value, INT64_MAX);
         return query->count > 0 || refuse(call, "ERR invalid COUNT");
@@ -150,8 +157,9 @@ static bool parse_valued_option(struct command_call *call, uint32_t at,
     return true;
 }
 
-bool similarity_options_parse(struct command_call *call, uint32_t at,
+bool similarity_options_parse(struct key_query *running, uint32_t at,
                               struct similarity_options *options) {
+    const struct command_call *call = running->call;
     *options = (struct similarity_options){
         .query = {.count = COUNT_DEFAULT, .width = SEARCH_WIDTH_DEFAULT, .distance_max = 2}};
     for (; at < call->count; at++) {
@@ -162,8 +170,27 @@ bool similarity_options_parse(struct command_call *call, uint32_t at,
         else if (command_option(call, at, "TRUTH"))
             options->query.is_exact = true;
         else if (!command_option(call, at, "NOTHREAD") && /* No query uses a thread. */
-                 !parse_valued_option(call, at++, &options->query))
+                 !parse_valued_option(running, at++, &options->query))
             return false;
     }
     return true;
+}
+
+/* An argument that only looks like an option makes the result larger, which is safe. */
+uint64_t similarity_most_reply(const struct command_call *call, const struct item *item) {
+    enum { BYTES_PER_RESULT = 128 }; /* its score, the protocol, and the memory for sorting */
+    if (item_type(item) != ITEM_VECTOR_SET ||
+        storages_level(call->storages) < LEVEL_OF_BOUNDED_VSIM)
+        return UINT64_MAX;
+    const struct vector_set *set = item_value(item);
+    uint64_t count = COUNT_DEFAULT, attributes = 0, bytes;
+    for (uint32_t at = 4; at < call->count; at++) {
+        uint64_t asked =
+            command_option(call, at - 1, "COUNT") ? positive(call->args[at], INT64_MAX) : 0;
+        if (asked > count) count = asked;
+        if (command_option(call, at, "WITHATTRIBS"))
+            attributes = size_census_bound(&set->attributes);
+    }
+    uint64_t each = BYTES_PER_RESULT + size_census_bound(&set->names) + attributes;
+    return __builtin_mul_overflow(count, each, &bytes) ? UINT64_MAX : bytes;
 }

@@ -35,5 +35,7 @@ struct similarity_options {
 };
 
 /* From this position on. Returns false after an error reply. */
-bool similarity_options_parse(struct command_call *call, uint32_t at,
+bool similarity_options_parse(struct key_query *running, uint32_t at,
                               struct similarity_options *options) MUST_USE;
+/* command.most_reply of VSIM */
+uint64_t similarity_most_reply(const struct command_call *call, const struct item *item);

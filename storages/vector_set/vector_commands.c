@@ -245,8 +245,8 @@ static void reply_similar(struct command_call *call, const struct similarity_opt
     }
 }
 
-static void find_similar(struct command_call *call, bool may_defer) {
-    (void)may_defer;
+static void find_similar(struct key_query *running) {
+    struct command_call *call = running->call;
     struct vector_set *set;
     if (!open_set(call, &set)) return;
     if (set == NULL) {
@@ -258,9 +258,9 @@ static void find_similar(struct command_call *call, bool may_defer) {
     struct stored_vector target;
     struct buffer found = {0};
     uint32_t at = read_target(call, set, &buffers, &target);
-    if (at > 0 && similarity_options_parse(call, at, &options)) {
+    if (at > 0 && similarity_options_parse(running, at, &options)) {
         options.query.vector = target;
-        if (similarity_find(call, set, &options.query, &found))
+        if (similarity_find(running, set, &options.query, &found))
             reply_similar(call, &options, &found);
     }
     attribute_filter_destroy(options.query.filter);
@@ -346,7 +346,8 @@ static void reply_links(struct command_call *call, const struct vector_set *set,
     yardstick_clear(&yardstick);
 }
 
-static void list_links(struct command_call *call, bool may_defer) {
+static void list_links(struct key_query *running) {
+    struct command_call *call = running->call;
     struct vector_set *set;
     bool with_scores = call->count == 4 && command_option(call, 3, "WITHSCORES");
     if (call->count > 3 && !with_scores) {
@@ -360,7 +361,7 @@ static void list_links(struct command_call *call, bool may_defer) {
     else if (!call->is_node_local)
         reply_error(call->reply, "ERR each node has its own links, so VLINKS cannot run in a "
                                  "transaction or script that is replicated: send it alone");
-    else if (may_defer && key_graph_is_restoring(&set->graph))
+    else if (running->may_defer && key_graph_is_restoring(&set->graph))
         call->has_failed = true;
     else if (link_element(call, set, element->slot))
         reply_links(call, set, element, with_scores);
@@ -532,7 +533,8 @@ static const struct command commands[] = {
      .arguments = "k:key#0 s:element s:attributes"},
     {.id = 1203, .name = "vsim", .run = run_vsim, .arity = -4, READ_ROW, .since = "8.0.0",
      .flags = COMMAND_READONLY | COMMAND_QUERIES_KEY, .key_flags = "RO ACCESS",
-     .complexity = "O(log N); O(N) with TRUTH, and in a transaction or script that writes",
+     .most_reply = similarity_most_reply,
+     .complexity = "O(log N); O(N) with TRUTH, and in a script that writes",
      .summary = "Find the elements of a vector set that are most similar to a vector",
      .arguments = "k:key#0 o:target(s:element=ELE " VECTOR_ARGUMENTS ") t:withscores=WITHSCORES? "
                   "t:withattribs=WITHATTRIBS? i:count=COUNT? d:max-distance=EPSILON? "

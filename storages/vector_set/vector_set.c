@@ -36,6 +36,33 @@ static int64_t element_logical_size(const struct vector_element *element) {
     return ELEMENT_BYTES + (int64_t)element_name(element).size + element->attributes_size;
 }
 
+static uint64_t limit_of_class(size_t number) {
+    return number + 1 < CENSUS_CLASSES ? 64ULL << 2 * number : UINT32_MAX;
+}
+
+static uint32_t *count_of_class(struct size_census *census, size_t size) {
+    size_t number = 0;
+    while (number + 1 < CENSUS_CLASSES && size >= limit_of_class(number))
+        number++;
+    return &census->counts[number];
+}
+
+uint64_t size_census_bound(const struct size_census *census) {
+    size_t number = CENSUS_CLASSES - 1;
+    while (number > 0 && census->counts[number] == 0)
+        number--;
+    return limit_of_class(number);
+}
+
+/* The change is 1 or -1. */
+static void count_element(struct vector_set *set, const struct vector_element *element,
+                          int change) {
+    table_add_logical_size(set->table, change * element_logical_size(element));
+    if (element->attributes_size > 0) set->with_attributes += (uint32_t)change;
+    *count_of_class(&set->names, element_name(element).size) += (uint32_t)change;
+    *count_of_class(&set->attributes, element->attributes_size) += (uint32_t)change;
+}
+
 /* The caller gives it a vector, and puts it into the table and the tree. */
 static struct vector_element *create_element(struct vector_set *set, struct bytes name,
                                              struct bytes attributes, char *allocation) {
@@ -49,16 +76,14 @@ static struct vector_element *create_element(struct vector_set *set, struct byte
     *element = (struct vector_element){.attributes_size = (uint32_t)attributes.size};
     member->size = (uint32_t)name.size;
     member->score = score_of_first_bytes(element_name(element));
-    table_add_logical_size(set->table, element_logical_size(element));
-    set->with_attributes += attributes.size > 0;
+    count_element(set, element, 1);
     return element;
 }
 
 /* For an element that has left the table. */
 static void release_element(struct vector_set *set, struct vector_element *element) {
     score_tree_remove(set->tree, element_member(element));
-    table_add_logical_size(set->table, -element_logical_size(element));
-    set->with_attributes -= element->attributes_size > 0;
+    count_element(set, element, -1);
     table_release_entry(set->table, element);
 }
 

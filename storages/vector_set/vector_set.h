@@ -23,11 +23,20 @@ struct vector_element {
 };
 enum { VECTOR_ELEMENT_OVERHEAD = sizeof(struct vector_element) + sizeof(struct score_member) };
 
+enum { CENSUS_CLASSES = 8 };
+/* Counts texts of less than 64 bytes, of less than 256, and so on. The last class has no limit. */
+struct size_census {
+    uint32_t counts[CENSUS_CLASSES];
+};
+/* More than the size of each text, or UINT32_MAX. */
+uint64_t size_census_bound(const struct size_census *census);
+
 /* Only the functions here change it, apart from the work on its graph. */
 struct vector_set {
     struct vector_format format;
     uint32_t links; /* M */
     uint32_t with_attributes;
+    struct size_census names, attributes;
     struct table *table;
     struct score_tree *tree; /* NULL while it is being freed */
     struct key_graph graph;

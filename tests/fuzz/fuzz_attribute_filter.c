@@ -1,5 +1,6 @@
 /* fuzz_attribute_filter.c: the input is a FILTER expression, and each further line is the
- * attributes of an element. A used filter gives the same result and work as a new one. */
+ * attributes of an element. A used filter gives the same result and work as a new one, and an
+ * index of its lists changes no result. */
 #include "base/memory.h"
 #include "storages/vector_set/attribute_filter.h"
 
@@ -19,6 +20,9 @@ static void check_match(struct attribute_filter *used, struct bytes text, struct
     CHECK(matches == attribute_filter_matches(fresh, line, &fresh_units));
     CHECK(used_units == fresh_units);
     CHECK(!matches || attribute_filter_error(used) == NULL);
+    attribute_filter_index_lists(fresh, 1);
+    CHECK(attribute_filter_error(used) != NULL ||
+          matches == attribute_filter_matches(fresh, line, &fresh_units));
     attribute_filter_destroy(fresh);
     memory_release(copy);
 }

@@ -24,6 +24,7 @@ struct apply_transaction {
     /* owed_reads.c: the records from its last write on, if a read precedes that; otherwise 0. */
     uint32_t unowed_records;
     bool measures_reads;
+    bool has_measured; /* a read, whose reply must then be the measured one */
 };
 
 /* Whether a later write may remove what the current command returns. */

@@ -184,6 +184,7 @@ bool owed_reads_admit(struct apply *apply, const struct command_record *record,
     uint64_t origin = apply->header.origin, bytes = delivery_estimate_read(&call);
     if (transaction->measures_reads || !delivery_is_negligible(meter, origin, bytes)) {
         uint64_t room = delivery_room(meter, origin);
+        transaction->has_measured = true;
         bytes = delivery_measure_read(&call, room);
         if (bytes > room) {
             delivery_refuse(meter, &transaction->reply);

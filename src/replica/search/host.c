@@ -10,8 +10,15 @@ static uint64_t now_us(struct search_host *host) {
     const struct node_search *search = search_of_host(host);
     const struct replica_config *config = &search->replica->config;
     uint64_t now_us = replica_work_clock_us(search->replica);
-    if (UNLIKELY(now_us >= search->long_query_us)) config->search.note_progress(config->driver);
+    if (UNLIKELY(now_us >= search->long_query_us))
+        config->search.note_progress(config->driver, false);
     return now_us;
+}
+
+static void note_progress(struct search_host *host) {
+    struct replica *replica = search_of_host(host)->replica;
+    if (replica_work_clock_us(replica) >= replica->now.now_us + (uint64_t)QUERY_SHORT_MS * 1000)
+        replica->config.search.note_progress(replica->config.driver, true);
 }
 
 static bool has_room(struct search_host *host, uint64_t bytes) {
@@ -41,6 +48,7 @@ void search_create(struct replica *replica) {
         /* That bug begins with the first snapshot that is installed. */
         .planted = config->search.planted & ~(uint32_t)SEARCH_PLANTED_SKIP_RESCAN,
         .now_us = config->apply_clock_us == NULL ? NULL : now_us,
+        .note_progress = config->search.note_progress == NULL ? NULL : note_progress,
         .has_room = config->search.has_room == NULL ? NULL : has_room,
         .may_grow = config->search.may_grow == NULL ? NULL : may_grow,
         .note_indexing = search_note_indexing,

@@ -2,7 +2,8 @@
  *
  * A read is deferred while its index has a large backlog, and when earlier queries have taken
  * enough of the iteration. It stays first in its reply queue, and later runs from the beginning.
- * Queries that cannot be deferred fail if others have used up the limit of their iteration.
+ * Queries that cannot be deferred fail if others have used up the limit of their iteration. Clients
+ * send thousands of VSIMs in one transaction, so those have a longer one, until one has timed out.
  *
  * A write or a follower's read needs several iterations, and would time out if each of them had a
  * slow query. So slow queries are followed by a rest, in which no query begins. */
@@ -52,6 +53,9 @@ struct query_grant search_begin_query(struct search_host *host) {
         .limit_us = search->spent_us < ITERATION_MAX_US ? ITERATION_MAX_US - search->spent_us : 0,
         .backlog_max = search_units(search->replica, BACKLOG_MAX_US),
         .may_defer = read->session != NULL && may_defer(search->replica, read->session)};
+    grant.refuses_key_query = search->has_key_timeout
+                                  ? grant.limit_us == 0
+                                  : search->spent_us >= (uint64_t)QUERY_LONG_MS * 1000;
     /* A script that yielded after its first query would never get further. */
     bool is_first = read->queries++ == 0;
     if (grant.may_defer && is_first && !has_share_left(search)) {
@@ -71,6 +75,7 @@ void search_end_query(struct search_host *host, const struct query_outcome *outc
     search->linking.query_us += outcome->elapsed_us;
     if (outcome->schema == NULL) {
         search->read.has_yielded |= outcome->result == QUERY_DEFERRED;
+        search->has_key_timeout |= outcome->result == QUERY_TIMED_OUT;
         return;
     }
     search->statistics.query_us += outcome->elapsed_us;
@@ -214,6 +219,7 @@ bool search_resume_queries(struct replica *replica, uint64_t slice_us) {
     /* After a rest, the deferred reads come before new ones. */
     search->has_no_share = is_skipped || search->rest_us > 0;
     search->spent_us = search->share_began_us = 0;
+    search->has_key_timeout = false;
     return was_awaited || has_resumed || search->rest_us > 0;
 }
 

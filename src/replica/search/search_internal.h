@@ -52,6 +52,7 @@ struct node_search {
     uint64_t long_query_us;  /* when the running query begins to report progress, or UINT64_MAX */
     uint64_t spent_us;       /* by queries in this iteration */
     uint64_t share_began_us; /* spent_us when the new reads, or the deferred ones, got their turn */
+    bool has_key_timeout;    /* the query of a vector set has timed out in this iteration */
     bool is_awaited;         /* some client has waited for a backlog in this iteration */
     bool has_no_share;       /* reads are deferred at once */
     uint64_t rest_us;        /* the length of a rest that begins with the next iteration */

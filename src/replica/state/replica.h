@@ -163,8 +163,9 @@ struct search_config {
     bool (*may_grow)(void *driver, uint64_t bytes);
     /* Whether graphs may still be restored from files, so that linking has to wait. Or NULL. */
     bool (*awaits_graphs)(void *driver);
-    /* Called often while a query runs for longer than peers wait for a busy node. Or NULL. */
-    void (*note_progress)(void *driver);
+    /* Called often while a query runs for longer than peers wait for a busy node. Without
+     * `keeps_lead`, they may elect another leader meanwhile. Or NULL. */
+    void (*note_progress)(void *driver, bool keeps_lead);
     const char *crashing_index; /* for tests and drills: indexing for it fails an assertion */
     const char *crashing_graph; /* likewise: while this index exists, the work on any graph does */
     bool omits_graphs;          /* all vector queries are exact */

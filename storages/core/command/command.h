@@ -158,6 +158,7 @@ struct command_call {
     uint32_t letters;          /* out: how many the outbox has by what was read or missed */
     struct scan_memory *scans; /* of a READ outside the log, or NULL */
     bool is_node_local;        /* only this node runs it, so its result may differ between nodes */
+    bool is_for_client_only;   /* a READ in a logged transaction that no other node runs */
     bool notes_reads;          /* letters are to say which keys its client was shown */
     /* Out, SESSION, and LOCAL where the row `waits`: this row runs instead, through the log, with
      * these arguments; the array is the callee's and has to last until its next call. */
@@ -281,6 +282,9 @@ struct command {
      * arguments. */
     uint64_t (*most_growth)(const struct storages *storages, const struct item *item,
                             const struct bytes *args, uint32_t count, uint64_t all_arguments);
+    /* READ, or NULL: the most bytes of its reply, if that is far less than its key. The key is
+     * `item`, which may be of another type (delivery.h). */
+    uint64_t (*most_reply)(const struct command_call *call, const struct item *item);
     /* For a command that reaches keys through a search index, or NULL. Appends a struct bytes for
      * each key prefix that the user's patterns must cover; they borrow from the state or `args`.
      * Returns true if the command deletes such keys. */

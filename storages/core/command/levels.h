@@ -129,5 +129,6 @@ enum storages_level {
     LEVEL_OF_TABLE_STAMPS = 25,    /* a scan notices that its table was replaced */
     LEVEL_OF_FIXED_NUMBERS = 25,   /* a function cannot assign to a number of its library */
     LEVEL_OF_FENCES = 25,          /* min-replicas-to-write; scripts tell RESTRICT_PROMOTED apart */
+    LEVEL_OF_BOUNDED_VSIM = 25,    /* VSIM indexes lists, has a time limit, and a bounded reply */
     LEVEL_NEWEST = LEVEL_OF_LOANS,
 };

@@ -135,10 +135,14 @@ uint64_t delivery_estimate_read(const struct command_call *call) {
     for (size_t at = 0; at < positions.size; at += sizeof(uint32_t)) {
         struct bytes key = call->args[load_u32(positions.data + at)];
         const struct item *item = keyspace_physical(call->storages, call->db, key);
-        if (item != NULL) bytes += keyspace_logical_size(call->storages, item);
+        if (item == NULL) continue;
+        __int128 whole = (__int128)keyspace_logical_size(call->storages, item) * EXPANSION;
+        uint64_t most =
+            call->command->most_reply == NULL ? UINT64_MAX : call->command->most_reply(call, item);
+        bytes += most < whole ? most : whole;
     }
     buffer_clear(&positions);
-    return (uint64_t)allowance_clamp(bytes * EXPANSION);
+    return (uint64_t)allowance_clamp(bytes);
 }
 
 /* A read such as DUMP needs temporary memory too. */

@@ -15,6 +15,10 @@ enum guard_stop {
 
 enum { GUARD_UNITS_PER_US = 400, GUARD_UNITS_PER_CHECK = 200 * GUARD_UNITS_PER_US };
 
+#define GUARD_SHARED_LIMIT_ERROR                                                                   \
+    "Timeout limit was reached: queries in transactions and scripts share one limit, and earlier " \
+    "ones have used it up"
+
 struct search_guard {
     enum guard_stop stop; /* once it is set, all results are void */
     int64_t until_check;  /* units */

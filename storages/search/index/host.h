@@ -12,6 +12,8 @@ struct query_grant {
     uint64_t limit_us;    /* for its backlog; 0: it must not begin */
     uint64_t backlog_max; /* units of guard.h; with a larger backlog it is deferred, if it may be */
     bool may_defer;       /* the node can run it again later */
+    bool refuses_key_query; /* The query of a vector set may begin without `limit_us`, unless this.
+                             */
 };
 
 enum query_result { QUERY_ANSWERED, QUERY_TIMED_OUT, QUERY_DEFERRED };
@@ -35,6 +37,8 @@ struct search_host {
     uint32_t planted;        /* enum search_planted */
     /* A monotonic clock. Without one, a query's time is estimated from its work. */
     uint64_t (*now_us)(struct search_host *host);
+    /* Called often during the query of a vector set, so that the peers wait for this node. */
+    void (*note_progress)(struct search_host *host);
     /* Whether a new index may take so many more bytes. Without it, there is no limit. */
     bool (*has_room)(struct search_host *host, uint64_t bytes);
     /* The same for an index that is built and follows the writes. The proposer enforces `maxmemory`

@@ -4,7 +4,6 @@
 #include "base/hash.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/work.h"
-#include "storages/search/index/guard.h"
 
 enum { UNITS_PER_TURN = 40, MOVED_BYTES_PER_UNIT = 8, SMALL_GRAPHS_COUNTED = 1000 };
 
@@ -149,22 +148,54 @@ static uint64_t clock_of(const struct storages *storages) {
     return host->now_us != NULL ? host->now_us(host) : storages->work.done / GUARD_UNITS_PER_US;
 }
 
-/* One that cannot be deferred runs anyway, because command-budget limits it. */
-void key_graphs_run_query(struct command_call *call,
-                          void (*run)(struct command_call *call, bool may_defer)) {
+static void note_progress(const struct key_query *query) {
+    struct search_host *host = query->call->storages->search_host;
+    if (host != NULL && host->note_progress != NULL) host->note_progress(host);
+}
+
+bool key_query_check(struct key_query *query, uint64_t units) {
+    note_progress(query);
+    return guard_spend(&query->guard, units);
+}
+
+/* In the log, only its budget may stop a script, because that takes its writes back. */
+static uint64_t time_limit_us(const struct key_query *query) {
+    const struct storages *storages = query->call->storages;
+    if (!query->is_local && (query->call->in_script || storages->level < LEVEL_OF_BOUNDED_VSIM))
+        return INT64_MAX;
+    int64_t timeout_ms = storages->settings.search_timeout_ms;
+    return (uint64_t)(timeout_ms > 0 ? timeout_ms : QUERY_LONG_MS) * 1000;
+}
+
+static void run_in_time(struct key_query *query, void (*run)(struct key_query *query)) {
+    struct search_host *host = query->is_local ? query->call->storages->search_host : NULL;
+    query->guard = guard_begin(host, time_limit_us(query), 0);
+    note_progress(query);
+    struct reply *reply = query->call->reply;
+    uint64_t errors = reply->errors;
+    run(query);
+    if (query->guard.stop == GUARD_TIMED_OUT && reply->errors == errors)
+        reply_error(reply, "Timeout limit was reached: narrow the query, or raise search-timeout");
+}
+
+void key_graphs_run_query(struct command_call *call, void (*run)(struct key_query *query)) {
     struct search_host *host = call->storages->search_host;
-    if (!call->is_node_local || host == NULL || host->begin_query == NULL) {
-        run(call, false);
+    struct key_query query = {call, .is_local = call->is_node_local || call->is_for_client_only};
+    if (!query.is_local || host == NULL || host->begin_query == NULL) {
+        run_in_time(&query, run);
         return;
     }
     struct query_grant grant = host->begin_query(host);
     uint64_t began_us = clock_of(call->storages);
+    query.may_defer = grant.may_defer;
     if (grant.may_defer && grant.limit_us == 0)
         call->has_failed = true;
+    else if (grant.refuses_key_query)
+        reply_error(call->reply, GUARD_SHARED_LIMIT_ERROR);
     else
-        run(call, grant.may_defer);
-    bool is_deferred = grant.may_defer && call->has_failed;
-    host->end_query(host,
-                    &(struct query_outcome){.result = is_deferred ? QUERY_DEFERRED : QUERY_ANSWERED,
-                                            .elapsed_us = clock_of(call->storages) - began_us});
+        run_in_time(&query, run);
+    struct query_outcome outcome = {.elapsed_us = clock_of(call->storages) - began_us};
+    if (query.guard.stop == GUARD_TIMED_OUT) outcome.result = QUERY_TIMED_OUT;
+    if (grant.may_defer && call->has_failed) outcome.result = QUERY_DEFERRED;
+    host->end_query(host, &outcome);
 }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "storages/core/structures/ring.h"
+#include "storages/search/index/guard.h"
 #include "storages/search/vector/graph_file.h"
 
 struct command_call;
@@ -54,8 +55,22 @@ void key_graphs_work(struct storages *storages, uint64_t units);
 /* Links and sweeps one graph, for a command that needs its links. Returns true if that is done. */
 bool key_graph_complete(struct storages *storages, struct key_graph *graph, uint64_t units);
 
-/* Runs a command with COMMAND_QUERIES_KEY within the time that the node gives to search queries. It
- * may be deferred instead, and then has failed without a reply. With `may_defer`, `run` can do that
- * too, by setting call->has_failed. */
-void key_graphs_run_query(struct command_call *call,
-                          void (*run)(struct command_call *call, bool may_defer));
+/* A running command with COMMAND_QUERIES_KEY. */
+struct key_query {
+    struct command_call *call;
+    bool is_local;  /* no other node runs it, so its result and its work may be this node's own */
+    bool may_defer; /* by setting call->has_failed */
+    struct search_guard guard; /* without a clock unless it is local */
+};
+
+/* Runs it within the time that the node gives to search queries. It may be deferred instead, and
+ * then has failed without a reply. If it exceeds its time, `run` may reply only with an error. */
+void key_graphs_run_query(struct command_call *call, void (*run)(struct key_query *query));
+
+/* Counts work against the query's time limit. Returns false once it has to stop. */
+bool key_query_check(struct key_query *query, uint64_t units) MUST_USE;
+static inline bool key_query_spend(struct key_query *query, uint64_t units) {
+    if (UNLIKELY((int64_t)units >= query->guard.until_check)) return key_query_check(query, units);
+    query->guard.until_check -= (int64_t)units;
+    return true;
+}

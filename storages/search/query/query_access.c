@@ -201,9 +201,7 @@ static const char *stop_text(const struct query_access *access) {
     if (access->guard.stop == GUARD_OUT_OF_MEMORY)
         return "OOM the query needs more memory than search-query-memory, or than this node has "
                "left";
-    if (access->grant.limit_us == 0)
-        return "Timeout limit was reached: queries in transactions and scripts share one limit, "
-               "and earlier ones have used it up";
+    if (access->grant.limit_us == 0) return GUARD_SHARED_LIMIT_ERROR;
     if (access->guard.limit_us == (uint64_t)QUERY_LONG_MS * 1000)
         return "Timeout limit was reached: no query may take more than 60 s, so narrow it";
     if (access->guard.limit_us == (uint64_t)access->timeout_max_ms * 1000)

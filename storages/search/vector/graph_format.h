@@ -26,5 +26,5 @@ static inline struct graph_header graph_header_of(const struct vector_graph *gra
 }
 
 static inline uint64_t hashing_units(const struct vector_graph *graph) {
-    return UNITS_PER_SLOT + graph->store->slot_size / HASHED_BYTES_PER_UNIT;
+    return UNITS_PER_SLOT + graph->store->records.item_size / HASHED_BYTES_PER_UNIT;
 }

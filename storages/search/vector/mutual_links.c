@@ -141,5 +141,6 @@ void mutual_links_clear(struct mutual_links *links) {
 
 uint64_t mutual_links_memory(const struct vector_graph *graph) {
     return (uint64_t)vector_store_span(graph->store) * BYTES_PER_SLOT +
-           graph->store->records.count * (BYTES_PER_VECTOR + 2 * sizeof(uint32_t) * (uint64_t)list_room(graph, 0));
+           graph->store->records.count *
+               (BYTES_PER_VECTOR + 2 * sizeof(uint32_t) * (uint64_t)list_room(graph, 0));
 }

@@ -53,8 +53,8 @@ static uint32_t array_set_count(struct block_array *array, uint32_t count) {
         array->last_capacity = 0;
     }
     uint32_t used = count - (blocks - 1) * per_block;
-    if (used <= array->last_capacity && array->last_capacity - used <= count / 2) return 0;
-    array->last_capacity = used + count / 4 < per_block ? used + count / 4 : per_block;
+    if (used <= array->last_capacity && array->last_capacity - used <= count / 4) return 0;
+    array->last_capacity = used + count / 8 < per_block ? used + count / 8 : per_block;
     char **last = &array_blocks(array)[blocks - 1];
     *last = memory_resize(*last, (size_t)array->last_capacity * array->item_size);
     return used;

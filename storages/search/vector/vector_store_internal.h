@@ -35,7 +35,8 @@ struct vector_store {
     uint32_t free_from;           /* no lower slot is free */
 };
 
-/* Each record begins with so many bytes, a multiple of 8. They are zeroed when a vector is added. */
+/* Each record begins with so many bytes, a multiple of 8. They are zeroed when a vector is added.
+ */
 struct vector_store *store_create_with_nodes(struct vector_shape shape, uint32_t node_size);
 
 /* The two halves of vector_store_remove(). A retired slot has no owner, but keeps its vector. */

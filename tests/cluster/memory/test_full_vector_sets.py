@@ -41,6 +41,47 @@ def test_removals_make_room():
         await_fact(lambda: client.do(*addition("k", "new")) == 1, "additions resume")
 
 
+@pytest.mark.parametrize("kind", ["set", "FLAT", "HNSW"])
+def test_removing_every_other_vector_makes_room(kind):
+    def vector():
+        return os.urandom(16384).translate(bytes(range(64)) * 4)
+    with limited("rlimit", [96], *OPTIONS) as members:
+        client = Connection(members[0])
+        if kind == "set":
+            names = fill(client, lambda name: ["VADD", "k", "FP32", vector(), name, "NOQUANT", "EF", 1000], 100)
+            removals = [["VREM", "k", name] for name in names[::2]]
+        else:
+            client.ask(f"FT.CREATE i SCHEMA v VECTOR {kind} 6 TYPE FLOAT32 DIM 4096 DISTANCE_METRIC L2")
+            names = range(800)
+            pipeline(client, [["HSET", name, "v", vector()] for name in names])
+            removals = [["DEL", name] for name in names[::2]]
+
+        def size():
+            if kind == "set":
+                return client.ask("MEMORY USAGE k")
+            client.ask("FT.SEARCH i * LIMIT 0 0")
+            info = [str(word).lstrip("+") for word in client.ask("FT.INFO i")]
+            return float(info[info.index("vector_index_sz_mb") + 1])
+        before = size()
+        expect(set(pipeline(client, removals)), {1}, "removals")
+        await_fact(lambda: size() < before * 0.55, "the memory is freed")
+        await_fact(lambda: client.do("SET", "new", "x" * MB) == "+OK", "writes are accepted")
+
+
+def test_a_transaction_deletes_no_results_that_it_cannot_return():
+    with limited("rlimit", [96], *OPTIONS) as members:
+        client = Connection(members[0])
+        attributes = os.urandom(100000)
+        names = fill(client, lambda name: ["VADD", "k", "VALUES", 1, 1, name, "SETATTR", attributes], 10)
+
+        def pop(*options):
+            return pipeline(client, [["MULTI"], ["VSIM", "k", "ELE", 0, *options], ["VREM", "k", 1], ["EXEC"]])[-1]
+        reply = pop("COUNT", len(names), "WITHATTRIBS")
+        check(str(reply).startswith("-EXECABORT"), f"it is refused whole: {str(reply)[:200]}")
+        found, removed = pop("COUNT", len(names))
+        expect((len(found), removed), (len(names), 1), "the names alone fit")
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("body", [
     "redis.call('VADD', 'k' .. i, 'VALUES', 1, 1, 'a')",

@@ -204,6 +204,8 @@ Test(vector, slots_keep_their_vectors_and_memory_follows_the_count) {
     cr_expect_lt(vector_store_memory(store), MOST * sizeof(vector) * 105 / 100);
     for (uint32_t i = 0; i < MOST; i++)
         if (i % 3 == 0 || (i > 500 && i < 1500)) vector_store_remove(store, slots[i]);
+    cr_expect_lt(vector_store_memory(store),
+                 vector_store_count(store) * sizeof(vector) * 110 / 100);
     for (uint32_t i = 0; i < MOST; i++)
         if (i % 3 == 0 || (i > 500 && i < 1500)) {
             cr_assert(vector_store_span(store) == MOST);

@@ -1,5 +1,6 @@
 /* The FILTER expressions of VSIM. The tables hold the replies of Redis 8.8. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "storages/vector_set/attribute_filter.h"
 #include "storages/vector_set/attribute_scan.h"
@@ -309,6 +310,36 @@ Test(attribute_filter, reads_attributes) {
         cr_expect_eq(matches(bytes_of_text(attribute_cases[i].expression),
                              bytes_of_text(attribute_cases[i].attributes)),
                      attribute_cases[i].matches, "%s", attribute_cases[i].attributes);
+}
+
+/* The other constants of the list equal none of the values. */
+Test(attribute_filter, an_index_changes_no_result) {
+    static const char *const constants[] = {"0",     "-0",  "1",    "1e0",   "2.5",   "''",   "'x'",
+                                            "'1.0'", "'1'", "'-0'", "'nan'", "'inf'", "1e999"};
+    static const char *const values[] = {"0",       "-0.0",  "1",       "2.5",     "true",
+                                         "false",   "null",  "[1]",     "\"\"",    "\"x\"",
+                                         "\"y\"",   "\"1\"", "\"1.0\"", "\"nan\"", "1e999",
+                                         "\"inf\"", "\"0\"", "\"\\x\"", "3"};
+    unsigned found = 0, cases = 0;
+    for (size_t pair = 0; pair < COUNT_OF(constants) * COUNT_OF(constants); pair++) {
+        char tail[40];
+        (void)snprintf(tail, sizeof(tail), "%s,%s]", constants[pair / COUNT_OF(constants)],
+                       constants[pair % COUNT_OF(constants)]);
+        repeat(&text, ".a in [", pair % 2 == 0 ? "'7'," : "7,", 20, tail);
+        struct attribute_filter *plain = parse(buffer_bytes(&text));
+        struct attribute_filter *indexed = parse(buffer_bytes(&text));
+        attribute_filter_index_lists(indexed, pair);
+        for (size_t i = 0; i < COUNT_OF(values); i++, cases++) {
+            struct bytes attributes = repeat(&json, "{\"a\":", values[i], 1, "}");
+            bool expected = attribute_filter_matches(plain, attributes, &(uint64_t){0});
+            found += expected;
+            if (attribute_filter_matches(indexed, attributes, &(uint64_t){0}) != expected)
+                cr_expect_fail("%s in [%s", values[i], tail);
+        }
+        attribute_filter_destroy(plain);
+        attribute_filter_destroy(indexed);
+    }
+    cr_expect(found > cases / 10 && found < cases / 2, "%u of %u match", found, cases);
 }
 
 Test(attribute_filter, reports_syntax_errors) {

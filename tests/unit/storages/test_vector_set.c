@@ -140,6 +140,61 @@ Test(vector_set, a_malformed_filter_counts_as_work) {
     fixture_destroy(fixture);
 }
 
+/* --- limits in the log ------------------------------------------------------------------------ */
+
+enum { LIMITED_COUNT = 200 };
+
+static struct fixture *create_limited(int level) {
+    struct fixture *fixture = fixture_create();
+    (void)fixture_format(fixture, "%%level %d", level);
+    for (int i = 0; i < LIMITED_COUNT; i++)
+        (void)fixture_format(fixture, "VADD k VALUES 1 1 e%d SETATTR '{\"doc\":\"d%d\"}'", i, -i);
+    return fixture;
+}
+
+/* The pattern gets the numbers from 0 on, so only e0 passes. Returns the work. */
+static uint64_t run_filter(struct fixture *fixture, const char *head, const char *pattern,
+                           int count, const char *tail, const char *answer) {
+    struct buffer text = {0};
+    buffer_append_format(&text, "%s", head);
+    for (int i = 0; i < count; i++)
+        buffer_append_format(&text, "%s\"d%d\"", i == 0 ? "" : pattern, i);
+    buffer_append_format(&text, "%s", tail);
+    struct bytes args[] = {BYTES("VSIM"), BYTES("k"),      BYTES("ELE"),
+                           BYTES("e0"),   BYTES("FILTER"), buffer_bytes(&text)};
+    uint64_t before = work_done(fixture_storages(fixture));
+    cr_expect_str_eq(fixture_run_args(fixture, args, COUNT_OF(args)), answer);
+    buffer_clear(&text);
+    return work_done(fixture_storages(fixture)) - before;
+}
+
+/* Old logs depend on the work at level 24. */
+Test(vector_set, a_list_is_tested_in_constant_time_from_level_25_on) {
+    struct fixture *old = create_limited(24), *new = create_limited(LEVEL_OF_BOUNDED_VSIM);
+    cr_expect_gt(run_filter(old, ".doc in [", ",", 5000, "]", "[\"e0\"]"), 1000000);
+    cr_expect_lt(run_filter(new, ".doc in [", ",", 5000, "]", "[\"e0\"]"), 450000);
+    fixture_destroy(old);
+    fixture_destroy(new);
+}
+
+Test(vector_set, the_time_limit_counts_work_from_level_25_on) {
+    static const struct {
+        int level, terms;
+        const char *answer;
+    } cases[] = {
+        {24, 1000, "[\"e0\"]"},
+        {LEVEL_OF_BOUNDED_VSIM, 100, "[\"e0\"]"},
+        {LEVEL_OF_BOUNDED_VSIM, 1000,
+         "-Timeout limit was reached: narrow the query, or raise search-timeout"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct fixture *fixture = create_limited(cases[i].level);
+        cr_assert_str_eq(fixture_run(fixture, "RAFT SET search-timeout 1"), "+OK");
+        (void)run_filter(fixture, ".doc==", " or .doc==", cases[i].terms, "", cases[i].answer);
+        fixture_destroy(fixture);
+    }
+}
+
 /* --- numbers ---------------------------------------------------------------------------------- */
 
 static float random_value(struct random *random) {

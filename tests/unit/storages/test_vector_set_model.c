@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/random.h"
+#include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/generic/defragment.h"
@@ -338,6 +339,65 @@ Test(vector_set_model, memory_follows_the_logical_size) {
         if (name % 10 != 0) apply(LINE("VREM 0 %u", name));
     expect_memory(3, 10);
     finish_work();
-    expect_memory(0.5, 2); /* One spare block remains. */
+    expect_memory(0.5, 1.2);
+    end();
+}
+
+static size_t memory_of_set(void) {
+    return vector_set_class.memory(item_value(keyspace_physical(linking, 0, BYTES("0"))));
+}
+
+/* Every vector that stays is among removed ones. */
+Test(vector_set_model, removals_free_memory) {
+    static const struct {
+        uint32_t count, kept_one_in, percent_max;
+        bool is_linked;
+    } cases[] = {
+        {200, 20, 9, true}, {200, 20, 13, false}, {1000, 2, 63, true}, {1000, 2, 63, false}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        begin(0);
+        for (uint32_t name = 1; name <= cases[i].count; name++) {
+            choose_vector(name);
+            apply(LINE("VADD 0 FP32 @ %u NOQUANT EF 16", name));
+        }
+        if (cases[i].is_linked) finish_work();
+        size_t before = memory_of_set();
+        for (uint32_t name = 1; name <= cases[i].count; name++)
+            if (name % cases[i].kept_one_in != 0) apply(LINE("VREM 0 %u", name));
+        if (cases[i].is_linked) finish_work();
+        cr_expect_leq(100 * memory_of_set() / before, cases[i].percent_max, "case %zu: %zu of %zu",
+                      i, memory_of_set(), before);
+        end();
+    }
+}
+
+Test(vector_set_model, the_estimate_of_a_reply_covers_it_and_ignores_the_other_elements) {
+    static char attributes[70000];
+    memset(attributes, 'x', sizeof(attributes));
+    begin(0);
+    for (uint32_t name = 0; name < 1000; name++)
+        add_element(name);
+    struct bytes change[] = {BYTES("VSETATTR"), BYTES("0"), BYTES("1"), BYTES("")};
+    struct bytes args[] = {BYTES("VSIM"),  BYTES("0"), BYTES("ELE"),        BYTES("1"),
+                           BYTES("COUNT"), BYTES("1"), BYTES("WITHATTRIBS")};
+    static const uint32_t sizes[] = {63, 64, 4095, 4096, sizeof(attributes), 0};
+    for (size_t i = 0; i < COUNT_OF(sizes); i++) {
+        change[3] = bytes_of(attributes, sizes[i]);
+        struct command_call call = {.command = command_lookup(registry, change, COUNT_OF(change)),
+                                    .storages = linking,
+                                    .args = change,
+                                    .count = COUNT_OF(change),
+                                    .reply = &(struct reply){.protocol = 2}};
+        storages_run(&call);
+        call.storages = idle;
+        storages_run(&call);
+        call.command = command_lookup(registry, args, COUNT_OF(args));
+        call.args = args;
+        call.count = COUNT_OF(args);
+        cr_expect_geq(delivery_estimate_read(&call), 10 * sizes[i], "%u bytes", sizes[i]);
+        cr_expect_leq(delivery_estimate_read(&call), 40 * sizes[i] + 3000, "%u bytes", sizes[i]);
+        call.count--;
+        cr_expect_leq(delivery_estimate_read(&call), 3000, "without the attributes");
+    }
     end();
 }

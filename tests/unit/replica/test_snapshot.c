@@ -421,6 +421,56 @@ Test(snapshot, one_is_due_when_the_log_has_grown_or_somebody_asks) {
     replica_box_clear(&box);
 }
 
+Test(snapshot, one_is_due_after_a_shrink_unless_a_flush_could_be_undone) {
+    struct replica_box box;
+    replica_box_begin(&box, 1);
+    struct replica *replica = box.replicas[1];
+    struct box_client *client = replica_box_client(&box, 1);
+    ask(&box, client, "SET x 1\r\n", "+OK\r\n");
+    replica_snapshot_note_shrink(replica, true);
+    cr_expect(replica_snapshot_is_due(replica));
+    ask(&box, client, "FLUSHALL\r\n", "+OK\r\n");
+    cr_expect_not(replica_snapshot_is_due(replica));
+    cr_assert(replica_box_snapshot(&box, 1));
+    cr_expect(replica_snapshot_is_due(replica));
+    box_client_close(&box, client);
+    replica_box_clear(&box);
+}
+
+static void run_erasure(struct replica_box *box, uint32_t node, int steps) {
+    for (int i = 0; i < steps && replica_is_erasing(box->replicas[node]); i++) {
+        replica_box_run(box, 10 * 1000);
+        if (replica_snapshot_is_due(box->replicas[node]))
+            cr_assert(replica_box_snapshot(box, node));
+    }
+}
+
+Test(snapshot, an_erasure_waits_for_a_leader_but_not_for_a_follower_that_is_down) {
+    struct replica_box box;
+    uint32_t leader = replica_box_begin(&box, 3), follower = leader % 3 + 1;
+    struct box_client *client = replica_box_client(&box, leader);
+    box.cut[follower] = true;
+    ask(&box, client, "SET x 1\r\n", "+OK\r\n");
+    uint64_t index = replica_applied_index(box.replicas[leader]);
+    simulated_disk_put(box.disks[leader], SNAPSHOT_SET_ASIDE, 0, BYTES("old"));
+    replica_erase(box.replicas[follower]);
+    replica_erase(box.replicas[leader]);
+    run_erasure(&box, leader, 1000);
+    cr_expect_not(replica_is_erasing(box.replicas[leader]));
+    cr_expect_geq(journal_start(replica_journal(box.replicas[leader])).index, index);
+    struct bytes file;
+    cr_expect_not(simulated_disk_file(box.disks[leader], SNAPSHOT_SET_ASIDE, &file));
+
+    run_erasure(&box, follower, 100);
+    cr_expect(replica_is_erasing(box.replicas[follower]), "it may lack a deletion");
+    box.cut[follower] = false;
+    run_erasure(&box, follower, 1000);
+    cr_expect_not(replica_is_erasing(box.replicas[follower]));
+    cr_expect_geq(journal_start(replica_journal(box.replicas[follower])).index, index);
+    box_client_close(&box, client);
+    replica_box_clear(&box);
+}
+
 /* Their logs grow together. */
 Test(snapshot, nodes_make_theirs_one_after_the_other) {
     struct replica_box box;

@@ -12,6 +12,7 @@ from harness.admin import Admin
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact
+from versions import old_releases
 
 OUTDATED = "dump.rdb.outdated"
 
@@ -36,8 +37,8 @@ def start(node):
     nodes.wait_until_served([node])
 
 
-def single(*arguments):
-    (node,) = nodes.Cluster(build.SERVER, 1, arguments).nodes
+def single(*arguments, program=build.SERVER):
+    (node,) = nodes.Cluster(program, 1, arguments).nodes
     start(node)
     level = node.do("CONFIG", "GET", "raft-peer-protocol")[1]
     await_fact(lambda: f"level {level}\n" in path(node, "node").read_text(), "the directory has the feature level")
@@ -279,6 +280,22 @@ def test_copy_of_the_directory(command, how):
     for server in copy, node:
         start(server)
         expect(server.do("GET", "key"), "later", "the data")
+
+
+@old_releases.MAY_COMPILE
+@pytest.mark.parametrize("how", ["kill", "stop"])
+def test_directory_of_0_24(foreign, how):
+    """It has accepted a dump that arrived while it ran."""
+    node = single(program=old_releases.server("7965ca1"))
+    saved(node, "saved")
+    path(node).write_bytes(foreign)
+    await_fact(lambda: node.do("INCR", "n") and any(log.stat().st_mtime_ns > path(node).stat().st_ctime_ns
+                                                    for log in path(node, "").glob("log-*[0-9]")), "a later write")
+    node.command[0] = build.SERVER
+    for _ in range(2):
+        end(node, how)
+        start(node)
+        expect(node.do("GET", "key"), "saved", "the data")
 
 
 def test_members_start(foreign):

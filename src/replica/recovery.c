@@ -79,9 +79,9 @@ static bool has_lost_unsynced_end(const struct replica *replica) {
     const struct snapshots *snapshots = &replica->snapshots;
     const struct journal *journal = replica->journal;
     return storages_level(replica->storages) < LEVEL_OF_SYNCED_FILES &&
-           replica->config.sync != JOURNAL_SYNC_ALWAYS && replica->config.is_alone &&
-           snapshots->members.count == 1 && !journal_is_damaged(journal) &&
-           !journal_vote_is_lost(journal) &&
+           (replica->config.sync != JOURNAL_SYNC_ALWAYS || replica->config.had_lazy_sync) &&
+           replica->config.is_alone && snapshots->members.count == 1 &&
+           !journal_is_damaged(journal) && !journal_vote_is_lost(journal) &&
            journal_hard_state(journal).term == snapshots->position.term;
 }
 

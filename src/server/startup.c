@@ -150,6 +150,9 @@ static struct replica_config describe_replica(struct server *server) {
     /* Without a log, no sync is ever pending. */
     bool syncs = CONFIG_IS_ON(config, RAFT_FSYNC) || config_is_memory_only(config);
     wanted.sync = syncs ? JOURNAL_SYNC_ALWAYS : JOURNAL_SYNC_EVERYSEC;
+    wanted.had_lazy_sync = CONFIG_IS_GIVEN(config, APPENDONLY) &&
+                           CONFIG_IS_ON(config, APPENDONLY) &&
+                           CONFIG_NUMBER(config, APPENDFSYNC) != CONFIG_SYNC_ALWAYS;
     wanted.inflight_batches_max = (size_t)CONFIG_NUMBER(config, RAFT_INFLIGHT_BATCHES);
     wanted.inflight_bytes_max = server_transient_limits(server).inflight_bytes;
     wanted.unsealed_wait_us = (uint64_t)CONFIG_NUMBER(config, RAFT_UNSEALED_TIMEOUT) * 1000;

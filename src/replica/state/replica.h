@@ -219,7 +219,8 @@ struct replica_config {
      * another node, before it may begin. */
     bool awaits_snapshot;
     enum journal_sync sync;
-    uint32_t journal_segment_size;     /* of the first segments; 0: the journal's own choice */
+    bool had_lazy_sync;            /* releases up to 0.24 skipped syncs under this configuration */
+    uint32_t journal_segment_size; /* of the first segments; 0: the journal's own choice */
     uint32_t journal_segment_size_max; /* of any; 0: likewise */
 
     struct replica_snapshot_limits snapshot;

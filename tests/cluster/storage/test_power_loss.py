@@ -155,7 +155,9 @@ def test_power_loss_after_config_rewrite(tmp_path):
     expect((accepts(node, "new"), accepts(node, "old")), (True, False), "the passwords that work")
 
 
-def test_snapshot_that_release_22_left_ahead_of_the_log(tmp_path):
+@pytest.mark.parametrize("arguments", [UNSYNCED, ["--appendonly", "yes", "--appendfsync", "everysec"]],
+                         ids=["raft-fsync", "appendfsync"])
+def test_snapshot_that_release_22_left_ahead_of_the_log(tmp_path, arguments):
     node = single_node(*UNSYNCED, "--raft-peer-protocol", "22")
     client = start(node)
     expect(client.ask("WAITAOF 1 0 0"), [1, 0], "the log is synced")
@@ -164,7 +166,7 @@ def test_snapshot_that_release_22_left_ahead_of_the_log(tmp_path):
     expect(client.ask("SAVE"), "+OK", "SAVE")
     lose_power(node)
     shutil.copy(first, node.directory)
-    del node.command[-2:]
+    node.command[-4:] = arguments
     client = start(node)
     check("snapshot.rdb is ahead of the log" in node.log(), "the warning")
     expect(client.ask("GET counter"), count, "the saved writes")

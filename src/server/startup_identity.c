@@ -77,6 +77,7 @@ static bool keeps_secrets(const struct server *server, struct buffer *error) {
     bool has_peers = identity_known(&server->identity).count > 1 ||
                      CONFIG_IS_ON(&server->config, CLUSTER_ENABLED);
     return level == 0 || level >= LEVEL_OF_SECRET_RULE ||
+           last_run_release() >= LEVEL_OF_SECRET_RULE ||
            secret_files_check_upgrade(&server->config, has_peers, error);
 }
 

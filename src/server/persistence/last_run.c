@@ -1,6 +1,7 @@
 /* last_run.c: see last_run.h. The file has a line for each field and one for `replicaof`. Then come
  * the two lines of struct instance, `imported_aof` and `restrictions`, which releases before
- * 0.23 ignore and drop, and the instance's AOF, which 0.23 ignores and drops. */
+ * 0.23 ignore and drop, the instance's AOF, which 0.23 ignores and drops, and the release, which
+ * 0.24 ignores and drops. */
 #include "src/server/persistence/last_run.h"
 
 #include <dirent.h>
@@ -47,6 +48,7 @@ struct last_run {
     struct instance instance;       /* of the last run */
     uint64_t imported_aof;          /* its contents at the import; 0: none, or not known */
     uint8_t restrictions;           /* of REPLICAOF NO ONE; stored as their number */
+    uint64_t release;               /* see last_run_release() */
     struct buffer stored;           /* the file's contents */
 };
 
@@ -267,6 +269,7 @@ static bool load(struct last_run *run) {
             RESTRICT_FLUSHES | (bytes_equal(line, BYTES("2")) ? RESTRICT_PROMOTED : 0);
     if (config_next_line(&rest, &line))
         snprintf(last->aof, sizeof(last->aof), "%.*s", (int)line.size, line.data);
+    if (!config_next_line(&rest, &line) || !number_parse_u64(line, &run->release)) run->release = 0;
     return true;
 }
 
@@ -279,7 +282,7 @@ static void store(struct server *server) {
         buffer_append_format(&text, "%" PRIu64 "\n", run->fields[field]);
     buffer_append_format(&text, "%s\n%s\n%s\n%" PRIu64 "\n%d\n", run->source.data, own.dump,
                          own.address, run->imported_aof, __builtin_popcount(run->restrictions));
-    buffer_append_format(&text, "%s\n", own.aof);
+    buffer_append_format(&text, "%s\n%d\n", own.aof, LEVEL_NEWEST);
     bool is_stored =
         bytes_equal(buffer_bytes(&text), buffer_bytes(&run->stored)) ||
         durable_file_replace(LAST_RUN_NAME, buffer_bytes(&text), LAST_RUN_NAME ".new", 0600);
@@ -299,6 +302,14 @@ static void find_files(struct server *server) {
     /* The imported files stay on record, because they may be copied in again. */
     if (!aof_import_is_retired(server)) fields[FIELD_AOF] = find_aof(server).contents;
     fields[FIELD_DUMP_WRITTEN] = fields[FIELD_IDENTITY_WRITTEN] = 0;
+}
+
+uint64_t last_run_release(void) {
+    struct last_run run = {0};
+    (void)load(&run);
+    buffer_clear(&run.source);
+    buffer_clear(&run.stored);
+    return run.release;
 }
 
 void last_run_open(struct server *server) {

@@ -11,6 +11,8 @@
 
 #include "src/server/state/server_state.h"
 
+/* LEVEL_NEWEST of the release that last ran in the data directory; 0: unknown, or before 0.25. */
+uint64_t last_run_release(void);
 /* Sets server->last_run. Call it when the identity has been loaded or found missing. */
 void last_run_open(struct server *server);
 /* False, with the remedy, if both a file name and the address differ from the last run's. */

@@ -67,6 +67,19 @@ def test_all_readers_agree(directory, text, secret, warning):
         check("Gate" not in output, output)
 
 
+def test_restart_below_the_newest_level(directory):
+    """A node that joins an upgraded cluster replays older levels too. Its secret has not changed."""
+    (directory / "secret").write_text("Gate7\n\n")
+    with nodes.Cluster(build.SERVER, 3, ["--raft-secret-file", f"{directory}/secret", "--raft-peer-protocol", "24"],
+                       witnesses=1) as members:
+        for node in members:
+            await_fact(lambda: "\nlevel 24\n" in pathlib.Path(node.directory, "node").read_text(), "the level")
+            node.kill()
+            expect(run(*node.command[1:], "--check-config").returncode, 0, "--check-config")
+            node.start()
+            nodes.wait_until_served(members)
+
+
 @pytest.mark.smoke
 def test_all_readers_refuse(directory):
     path = directory / "secret"

@@ -24,6 +24,7 @@ static struct {
     char library_socket[sizeof(struct sockaddr_un)]; /* empty without libhamok */
     char library_directory[sizeof(struct sockaddr_un)];
     bool is_on;
+    pid_t application; /* If it becomes a daemon, the service manager becomes the parent. */
     _Atomic bool has_ended;
     _Atomic int waited_seconds;
 } watch;
@@ -114,6 +115,7 @@ static void *run(void *argument) {
 bool stdin_watch_start(const struct config *config, struct buffer *error) {
     if (!CONFIG_IS_ON(config, EXIT_WITH_STDIN)) return true;
     watch.is_on = true;
+    watch.application = getppid();
     if (getenv("HAMOK_LIBRARY") != NULL) lock_library_directory(CONFIG_STRING(config, UNIXSOCKET));
     pthread_t thread;
     if (!thread_start_small(&thread, "hamok-stdin", run, NULL)) {
@@ -129,7 +131,7 @@ bool stdin_watch_has_ended(void) {
 }
 
 bool stdin_watch_outlasts_signal(pid_t sender) {
-    return watch.is_on && (sender == 0 || sender != getppid());
+    return watch.is_on && (sender == 0 || sender != watch.application);
 }
 
 void stdin_watch_postpone_exit(void) {

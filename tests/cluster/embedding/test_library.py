@@ -294,6 +294,24 @@ def test_signal_to_the_whole_service(site):
         say(ask(node, "SET last write"), stop(node))"""), "OK 0", "the last write, and the stop")
 
 
+def test_signal_to_a_service_that_has_forked(site):
+    """The service manager is the node's parent then."""
+    expect(site.run("""
+        ctypes.CDLL(None).prctl(36, 1)  # PR_SET_CHILD_SUBREAPER
+        reader, writer = os.pipe()
+        if os.fork() == 0:
+            node = serving("--logfile", "log")
+            os.write(writer, b"%d" % pid_of(node))
+            if os.fork() == 0:
+                while "SIGTERM" not in open("log").read():
+                    os.sched_yield()
+                say("Not shutting down" in open("log").read() and ask(node, "SET last write"))
+            os._exit(0)
+        os.wait()
+        os.kill(int(os.read(reader, 20)), signal.SIGTERM)
+        say(os.wait()[1], os.wait()[1])"""), "OK\n0 0", "the last write, and the exits of the daemon and the node")
+
+
 def test_idle_socket_is_not_cleaned_up(site):
     """As under PrivateTmp=yes, the cleaner knows the socket by another path than the kernel lists."""
     (site.directory / "private").symlink_to(site.temporary)

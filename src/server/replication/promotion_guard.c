@@ -19,7 +19,8 @@ struct promotion_guard {
     uint64_t term;       /* of the refusal; after a restart, the node's first; 0: not known yet */
     bool is_of_cut_over; /* the refusal is due to this node's first NO ONE since a cut-over */
     bool has_failover;   /* see promotion_guard_take_failover() */
-    uint64_t outage_us;  /* when this node last lacked a leader */
+    uint64_t outage_us;  /* when this node last lacked a leader, or resumed after a pause */
+    uint64_t tended_us;  /* the previous event-loop iteration */
 };
 
 struct promotion_guard *promotion_guard_create(void) {
@@ -151,6 +152,8 @@ void promotion_guard_tend(struct server *server) {
         guard->own.primary = 0;
         guard->own.term = 0;
     }
-    if (!status_takes_writes(server)) guard->outage_us = now_us;
+    bool was_paused = now_us > guard->tended_us + connect_us; /* The others then seem silent. */
+    guard->tended_us = now_us;
+    if (was_paused || !status_takes_writes(server)) guard->outage_us = now_us;
     review(server, false);
 }

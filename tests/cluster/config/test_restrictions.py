@@ -4,6 +4,7 @@ import contextlib
 import hashlib
 import os
 import shutil
+import signal
 
 import pytest
 
@@ -12,6 +13,7 @@ from harness.admin import Admin
 from harness.checks import check, expect
 from harness.connection import Connection, request
 from harness.nodes import RedisServer
+from harness.process import suspend
 from harness.replicas import Replica
 from harness.waits import await_fact
 from versions import old_releases
@@ -139,6 +141,17 @@ def test_promotion_with_a_failed_leader(witnesses, fails_first):
         nodes.await_ok(leader, "SET other 2")
         expect(ask(node, "SET other 3"), "+OK", "the refusal does not return")
         check(fails_first or NOT_DETACHED in ask(node, "FLUSHALL"), "the failure may have been a coincidence")
+
+
+def test_own_pause_is_no_failover():
+    """When the node resumes, all others seem to have been silent."""
+    with nodes.Cluster(build.SERVER, 3) as members:
+        node = promote(members)
+        suspend(node)
+        await_fact(lambda: all("has been silent" in other.log() for other in others(members, node)), "a long pause")
+        node.process.send_signal(signal.SIGCONT)
+        await_fact(lambda: "'down'" not in str(ask(node, "RAFT NODES")), "it has its links again")
+        check(PROMOTED in ask(node, "SET key 1"), "it still refuses writes")
 
 
 def test_failed_witness_is_no_failover():

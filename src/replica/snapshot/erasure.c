@@ -56,6 +56,8 @@ void erasure_tend(struct replica *replica) {
     struct erasure *erasure = &snapshots->erasure;
     if (LIKELY(erasure->phase == ERASURE_NONE) || replica->stopping) return;
     uint64_t index = journal_erased_index(replica->journal), now_us = replica->now.now_us;
+    /* A node that is catching up would have to begin again after each erasure. */
+    bool is_retained = replica->catch_ups->retained_index < index;
     switch (erasure->phase) {
     case ERASURE_BARRIER:
         /* Until a repair has ended, the files that it has set aside may be needed. */
@@ -66,7 +68,7 @@ void erasure_tend(struct replica *replica) {
         erasure->phase = ERASURE_SEGMENT;
         return;
     case ERASURE_SEGMENT:
-        if (replica->applied_index < index) return;
+        if (replica->applied_index < index || is_retained) return;
         replica_snapshot_ask(replica);
         erasure->snapshots_made = snapshots->made;
         erasure->until_us = now_us + FOLLOWER_WAIT_ELECTIONS * replica->config.raft.election_us;
@@ -74,6 +76,7 @@ void erasure_tend(struct replica *replica) {
         return;
     case ERASURE_SNAPSHOT:
         if (snapshots->made == erasure->snapshots_made || snapshots->position.index < index ||
+            is_retained ||
             (replica->disk_space.lagging_index < index && now_us < erasure->until_us))
             return;
         erasure->phase = ERASURE_COMPACTION;

@@ -77,3 +77,27 @@ def test_catch_up_over_slow_link():
         await_fact(lambda: not kept_files(founders), "the kept snapshot is removed")
         await_fact(lambda: not any(b"raft_catch_up" in node.ask("INFO raft") for node in members), "the catch-up ends")
         expect({Connection(node).info("raft_history_gaps") for node in founders}, {"0"}, "gaps in the history")
+
+
+@pytest.mark.full
+def test_rewrite_waits_for_a_transfer():
+    """Otherwise a job that repeats BGREWRITEAOF would restart every long transfer."""
+    with nodes.Cluster(build.SERVER, 2, slow_link.ARGUMENTS) as members:
+        slow_link.fill(members, MEGABYTES)
+        client, new = Connection(members.leader()), slow_link.add_node(members, 1_000_000)
+        new.link.bytes_left = 6_000_000
+        new.start()
+        await_fact(lambda: re.search("transfer,done_bytes=[1-9]", client.do("INFO", "raft")), "the transfer begins")
+
+        def rewrites_until(done_bytes):
+            client.do("INCR", "n")
+            client.do("BGREWRITEAOF")
+            return int(Connection(new).info("raft_snapshot_parts_received")) << 18 >= done_bytes
+
+        await_fact(lambda: rewrites_until(4_000_000), "the transfer continues")
+        expect(client.info("aof_rewrite_in_progress"), "1", "the rewrite waits")
+        new.link.rate, new.link.bytes_left = 1e9, float("inf")
+        await_fact(lambda: b"raft_num_voting_nodes:3" in new.ask("INFO raft"), "the new node becomes a voter")
+        expect(Connection(new).info("raft_snapshot_parts_received"), str(4 * MEGABYTES + 1), "received parts")
+        await_fact(lambda: client.info("aof_rewrite_in_progress") == "0", "the rewrite ends")
+        expect(kept_files(members), [], "kept snapshots")

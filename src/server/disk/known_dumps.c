@@ -13,8 +13,10 @@
 #include "base/memory.h"
 #include "src/replica/state/snapshot.h"
 #include "src/server/os/durable_file.h"
+#include "storages/core/rdb/rdb_format.h"
 
 enum { CHECK_SIZE = 8, FILE_SIZE_MAX = 1024, KEPT_MAX = 10000 };
+enum { DRAIN_S = 2 }; /* After a crash, a backup job still writes what its socket has received. */
 
 static const char file_name[] = "known-dumps", new_file_name[] = "known-dumps.new";
 static const char title[] = "hamok known-dumps 1\n";
@@ -100,13 +102,44 @@ bool known_dumps_look(const char *name, struct known_dump *dump) {
     return true;
 }
 
+/* The opcode, the name and the size of the value, which is the cluster's id and the index. */
+#define DOWNLOAD_PREFIX "\372\015raft-download\060"
+
+void known_dumps_mark_download(const char *cluster, uint64_t index, struct buffer *field) {
+    buffer_append_format(field, DOWNLOAD_PREFIX "%016" PRIx64 "%016" PRIx64 "%016" PRIx64,
+                         load_u64(cluster), load_u64(cluster + 8), index);
+}
+
+/* 0 if it is no download, or not of that cluster. */
+static uint64_t download_index(const char *name, const char *cluster) {
+    char mark[sizeof(DOWNLOAD_PREFIX) + 48] = "";
+    uint64_t id[2], index;
+    int fd = open(name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0) return 0;
+    (void)!pread(fd, mark, sizeof(mark) - 1, RDB_HEADER_SIZE);
+    close(fd);
+    if (sscanf(mark, DOWNLOAD_PREFIX "%16" SCNx64 "%16" SCNx64 "%16" SCNx64, &id[0], &id[1],
+               &index) != 3)
+        return 0;
+    return cluster == NULL || memcmp(cluster, id, sizeof(id)) == 0 ? index : 0;
+}
+
+void known_dumps_watch_download(const char *name, int64_t *seen_ns) {
+    struct stat status;
+    if (stat(name, &status) != 0 || nanoseconds(status.st_ctim) == *seen_ns) return;
+    *seen_ns = nanoseconds(status.st_ctim);
+    struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, status.st_ctim};
+    times[1].tv_sec += DRAIN_S;
+    if (download_index(name, NULL) != 0) (void)utimensat(AT_FDCWD, file_name, times, 0);
+}
+
 uint64_t known_dumps_index(const char *name, const char *cluster) {
     int fd = open(name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0) return 0;
     char *bytes = memory_allocate(SNAPSHOT_HEAD_SIZE);
     ssize_t size = pread(fd, bytes, SNAPSHOT_HEAD_SIZE, 0);
     close(fd);
-    uint64_t index = 0;
+    uint64_t index = download_index(name, cluster);
     struct snapshot_head head;
     if (size > 0 && snapshot_head_peek(bytes_of(bytes, (size_t)size), &head) == ERROR_NONE) {
         if (cluster == NULL || memcmp(cluster, head.cluster, sizeof(head.cluster)) == 0)
@@ -139,7 +172,8 @@ static enum known_dump_kind judge(const char *name, bool strictly) {
         if (!known_dumps_are_same(&dump, &rows.at[row])) continue;
         if (strictly && is_touched(&dump, &rows.at[row])) continue;
         if (row == ROW_TAKEN) return DUMP_TAKEN;
-        if (is_file) return DUMP_OWN; /* We make no links. */
+        /* We make no links. redis-cli does not truncate a save that it overwrites. */
+        if (is_file && download_index(name, NULL) == 0) return DUMP_OWN;
     }
     return DUMP_FOREIGN;
 }

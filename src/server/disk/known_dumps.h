@@ -39,9 +39,16 @@ enum known_dump_kind known_dumps_judge(const char *name);
 enum known_dump_kind known_dumps_judge_strictly(const char *name);
 /* `cluster` is the id in the node's identity. */
 enum known_dump_change known_dumps_find_change(const char *name, const char *cluster);
-/* The last entry in a dump or snapshot. 0 if it is unreadable, or not of that cluster. With NULL,
- * any cluster will do. */
+/* The last entry in a dump, download or snapshot. 0 if it is unreadable, or not of that cluster.
+ * With NULL, any cluster will do. */
 uint64_t known_dumps_index(const char *name, const char *cluster);
+/* The AUX field that follows the header of a download. It tells that file from a save of the same
+ * data, and names its cluster and index even if the rest of the head is withheld. */
+void known_dumps_mark_download(const char *cluster, uint64_t index, struct buffer *field);
+/* Call it often, from any thread. If a backup job is writing a download to this name, it dates the
+ * node's last write after the job's, so that a start after a crash knows that the file came first.
+ */
+void known_dumps_watch_download(const char *name, int64_t *seen_ns);
 /* False, with errno, if it can't be read. */
 bool known_dumps_look(const char *name, struct known_dump *dump) MUST_USE;
 bool known_dumps_are_same(const struct known_dump *a, const struct known_dump *b);

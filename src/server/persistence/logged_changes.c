@@ -5,6 +5,7 @@
 #include "src/replica/state/snapshot.h"
 #include "src/server/disk/known_dumps.h"
 #include "src/server/persistence/offline_log.h"
+#include "storages/generic/feed_commands.h"
 #include "storages/generic/user_commands.h"
 
 struct change_search {
@@ -17,7 +18,7 @@ struct change_search {
 static bool is_change(const struct change_search *search, uint16_t id) {
     const struct command *command = command_by_id(search->registry, id);
     return id == COMMAND_ID_RAFT_USER || id == COMMAND_ID_RAFT_PASSWORD ||
-           (command != NULL && (command->flags & search->flags) != 0);
+           id == COMMAND_ID_RAFT_FEED || (command != NULL && (command->flags & search->flags) != 0);
 }
 
 static bool search_entry(void *context, const char *image) {

@@ -9,11 +9,13 @@
 #include <fcntl.h>
 #include <semaphore.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/server/disk/known_dumps.h"
 #include "src/server/os/crash.h"
 #include "src/server/os/exit_record.h"
 #include "src/server/os/file_access.h"
@@ -54,7 +56,8 @@ struct marker_file {
     struct exit_record *record;
     union marker_value recorded;
 
-    pthread_t thread; /* answers exports */
+    char dump_name[FILE_PATH_SIZE];
+    pthread_t thread; /* answers exports, and watches the dump */
     sem_t ends;
     _Atomic uint64_t completed_index;
 };
@@ -155,12 +158,14 @@ void marker_file_abandon(struct server *server) {
 /* An export asks by holding a read lock on the file, which needs no write access. */
 static void *answer_exports(void *argument) {
     struct marker_file *file = argument;
+    int64_t dump_ns = 0;
     for (uint64_t answers = 0;;) {
         struct timespec until;
         clock_gettime(CLOCK_MONOTONIC, &until);
         until.tv_sec += (until.tv_nsec + POLL_NS) / 1000000000;
         until.tv_nsec = (until.tv_nsec + POLL_NS) % 1000000000;
         if (sem_clockwait(&file->ends, CLOCK_MONOTONIC, &until) == 0) return NULL;
+        known_dumps_watch_download(file->dump_name, &dump_ns);
         struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
         if (fcntl(file->fd, F_GETLK, &lock) != 0 || lock.l_type == F_UNLCK) continue;
         uint64_t index = atomic_load(&file->completed_index);
@@ -258,6 +263,8 @@ bool marker_file_open(struct server *server, struct buffer *error) {
     file->fd = open(MARKER_FILE_NAME, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (file->fd < 0 || !take_over(server, file)) return run_without(server, error);
     crash_watch_apply(&(struct crash_apply){&server->apply_marker, server->registry});
+    snprintf(file->dump_name, sizeof(file->dump_name), "%s",
+             CONFIG_STRING(&server->config, DBFILENAME));
     sem_init(&file->ends, 0, 0);
     CHECK(thread_start(&file->thread, "hamok-marker", answer_exports, file));
     return true;

@@ -84,7 +84,7 @@ void restore_describe_step(const struct server *server, struct buffer *text) {
         server->directory);
 }
 
-/* Whether this is a single node that never had a key. A password that a client has set counts too,
+/* Whether this is a single node that never had a key. A client's password or feed counts too,
  * because a restore would drop it. */
 static bool is_unused(const struct server *server) {
     return identity_known(&server->identity).count == 1 && server->identity.initial == 0 &&

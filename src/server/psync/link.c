@@ -8,6 +8,7 @@
 #include "src/lua/runner.h"
 #include "src/replica/search/search.h"
 #include "src/replica/state/availability.h"
+#include "src/server/disk/known_dumps.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/os/file_access.h"
 #include "src/server/persistence/saver.h"
@@ -431,8 +432,13 @@ static void start_transfer(struct psync_link *link, const char *path) {
     struct psync_links *links = server_of(link)->psync_links;
     bool has_links = needs_links(link);
     if (links->transfer_count == TRANSFERS_MAX || (has_links && links->linking != NULL)) return;
-    link->transfer = rdb_transfer_start(path, format_of(link),
-                                        has_links ? memory_for_links(server_of(link)) : 0);
+    struct server *server = server_of(link);
+    struct buffer mark = {0};
+    known_dumps_mark_download(server->identity.cluster,
+                              replica_snapshot_status(server->replica).position.index, &mark);
+    link->transfer = rdb_transfer_start(
+        path, format_of(link), has_links ? memory_for_links(server) : 0, buffer_bytes(&mark));
+    buffer_clear(&mark);
     if (link->transfer == NULL) {
         link_fail(link, "can't start the transfer: %s", strerror(errno));
         return;

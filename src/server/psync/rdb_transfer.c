@@ -31,6 +31,7 @@ struct rdb_transfer {
     char path[DISK_NAME_SIZE];
     enum rdb_transfer_format format;
     uint64_t memory_max;
+    struct buffer mark;
     pthread_t thread;
     int loop_fd, thread_fd;
     _Atomic int owners; /* the loop and the thread */
@@ -47,7 +48,9 @@ struct rdb_transfer {
 };
 
 static void release(struct rdb_transfer *transfer) {
-    if (atomic_fetch_sub(&transfer->owners, 1) == 1) memory_release(transfer);
+    if (atomic_fetch_sub(&transfer->owners, 1) > 1) return;
+    buffer_clear(&transfer->mark);
+    memory_release(transfer);
 }
 
 /* --- the thread ------------------------------------------------------------------------------- */
@@ -132,11 +135,17 @@ static bool send_copy(struct rdb_transfer *transfer, struct bytes head, uint64_t
     return send_bytes(transfer, bytes_of(&of_copy.sum, RDB_CRC_SIZE));
 }
 
-static bool send_data_only(struct rdb_transfer *transfer) {
+static bool send_with_mark(struct rdb_transfer *transfer) {
     const struct rdb_outline *outline = &transfer->outline;
-    struct buffer head = {0};
-    rdb_write_replica_head(outline->version, &outline->effects, &head);
-    bool is_sent = send_copy(transfer, buffer_bytes(&head), outline->head_size);
+    bool is_whole = transfer->format == TRANSFER_UNCHANGED;
+    struct buffer plain = {0}, head = {0};
+    rdb_write_replica_head(outline->version, &outline->effects, &plain);
+    buffer_append(&head, plain.data, RDB_HEADER_SIZE);
+    buffer_append_bytes(&head, buffer_bytes(&transfer->mark));
+    if (!is_whole) buffer_append(&head, plain.data + RDB_HEADER_SIZE, plain.size - RDB_HEADER_SIZE);
+    bool is_sent =
+        send_copy(transfer, buffer_bytes(&head), is_whole ? RDB_HEADER_SIZE : outline->head_size);
+    buffer_clear(&plain);
     buffer_clear(&head);
     return is_sent;
 }
@@ -187,9 +196,7 @@ static bool send_payload(struct rdb_transfer *transfer) {
                              (transfer->format == TRANSFER_FOR_VALKEY &&
                               transfer->outline.version >= RDB_VERSION_FIELD_EXPIRY);
     atomic_store(&transfer->stage, STAGE_SENDING);
-    if (transfer->has_eof_mark) return send_converted(transfer);
-    if (transfer->format == TRANSFER_UNCHANGED) return send_copy(transfer, BYTES(""), 0);
-    return send_data_only(transfer);
+    return transfer->has_eof_mark ? send_converted(transfer) : send_with_mark(transfer);
 }
 
 static void *run(void *argument) {
@@ -210,13 +217,14 @@ static void *run(void *argument) {
 /* --- the loop --------------------------------------------------------------------------------- */
 
 struct rdb_transfer *rdb_transfer_start(const char *path, enum rdb_transfer_format format,
-                                        uint64_t memory_max) {
+                                        uint64_t memory_max, struct bytes mark) {
     int pair[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0) return NULL;
     struct rdb_transfer *transfer = memory_allocate_zeroed(sizeof(*transfer));
     (void)snprintf(transfer->path, sizeof(transfer->path), "%s", path);
     transfer->format = format;
     transfer->memory_max = memory_max;
+    buffer_append_bytes(&transfer->mark, mark);
     transfer->loop_fd = pair[0];
     transfer->thread_fd = pair[1];
     transfer->file = -1;
@@ -225,6 +233,7 @@ struct rdb_transfer *rdb_transfer_start(const char *path, enum rdb_transfer_form
     if (thread_start(&transfer->thread, "hamok-psync", run, transfer)) return transfer;
     close(pair[0]);
     close(pair[1]);
+    buffer_clear(&transfer->mark);
     memory_release(transfer);
     errno = EAGAIN;
     return NULL;

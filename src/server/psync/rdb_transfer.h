@@ -23,9 +23,10 @@ enum rdb_transfer_format {
 struct rdb_transfer;
 
 /* `path` names a snapshot, and is shorter than DISK_NAME_SIZE. `memory_max` is the bytes that a
- * vector set may take with TRANSFER_WITH_LINKS. NULL with errno. */
+ * vector set may take with TRANSFER_WITH_LINKS. `mark` is an AUX field for the head of a file that
+ * is not converted. NULL with errno. */
 struct rdb_transfer *rdb_transfer_start(const char *path, enum rdb_transfer_format format,
-                                        uint64_t memory_max);
+                                        uint64_t memory_max, struct bytes mark);
 /* Does not wait for the thread. NULL is allowed. */
 void rdb_transfer_destroy(struct rdb_transfer *transfer);
 

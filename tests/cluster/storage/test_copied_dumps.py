@@ -74,8 +74,13 @@ def saved(node, value):
     return path(node).read_bytes()
 
 
-def download(node, target):
-    subprocess.run(["redis-cli", "-p", str(node.address[1]), "--rdb", target], check=True, capture_output=True)
+def download(node, target, *login):
+    subprocess.run(["redis-cli", "-p", str(node.address[1]), *login, "--rdb", target], check=True, capture_output=True)
+
+
+def await_notice(node):
+    await_fact(lambda: path(node, "known-dumps").stat().st_mtime_ns > path(node).stat().st_ctime_ns,
+               "the node notices the download")
 
 
 @pytest.fixture(scope="module", name="foreign")
@@ -244,22 +249,58 @@ def test_refusal_in_a_moved_directory():
 
 
 @pytest.mark.parametrize("how", ["kill", "stop", "SHUTDOWN NOSAVE"])
-@pytest.mark.parametrize("job", ["download", "chmod", "link", "other name"])
+@pytest.mark.parametrize("job", ["download", "data only", "same as the save", "chmod", "link", "other name"])
 def test_backup_jobs_prevent_no_start(job, how):
     node = single("--enable-protected-configs", "yes")
     saved(node, "saved")
+    if job == "same as the save":
+        download(node, path(node))
+        await_notice(node)
     run(node, "SET key later")
     if job == "download":
         download(node, path(node))
+    elif job == "data only":
+        run(node, "ACL SETUSER backup on >word +sync +replconf")
+        download(node, path(node), "--user", "backup", "--pass", "word")
+        await_notice(node)
+        run(node, "INCR n")
     elif job == "chmod":
         path(node).chmod(0o600)
     elif job == "link":
         os.link(path(node), path(node, "backup.rdb"))
-    else:
+    elif job == "other name":
         run(node, "CONFIG SET dbfilename backup.rdb", "SAVE", "SET other 1", "SAVE", "CONFIG SET dbfilename dump.rdb")
     end(node, how)
     start(node)
     expect(node.do("GET", "key"), "later", "the data")
+
+
+@pytest.mark.parametrize("steps", ["begin,finish,kill", "begin,kill,finish"])
+def test_writes_only_during_a_download(steps):
+    node, backup = single(), pathlib.Path(scope.directory(), "dump.rdb")
+    run(node, "SET key saved")
+    download(node, backup)
+    run(node, "SET key later")
+    for step in steps.split(","):
+        if step == "kill":
+            node.kill()
+            continue
+        path(node).write_bytes(backup.read_bytes()[:100 if step == "begin" else None])
+        if node.process is not None:
+            await_notice(node)
+    start(node)
+    expect(node.do("GET", "key"), "later", "the data")
+
+
+@pytest.mark.parametrize("source", ["older", "other node"])
+def test_download_that_is_no_job(source):
+    node, backup = single(), pathlib.Path(scope.directory(), "dump.rdb")
+    origin = node if source == "older" else single()
+    run(origin, "ACL SETUSER backup on >word +sync +replconf")
+    download(origin, backup, "--user", "backup", "--pass", "word")
+    run(node, "SET key later", *(["SAVE", "INCR n"] if source == "older" else []))
+    copy_in(node, backup.read_bytes(), "copy,SHUTDOWN NOSAVE")
+    expect_refusal(node)
 
 
 COPIES = ["cp -r $1/. $2", "cp -a $1/. $2", "tar -cC $1 . | tar -xC $2", "cp -r $1/. $2 && cp -r $2/. $1"]
@@ -330,7 +371,8 @@ def test_unused_node_loads_it(foreign, arguments, steps):
 
 @pytest.mark.parametrize("words", [
     ["SET", "key", "own", "PX", 1], ["EVAL", "return redis.call('incr', 'n')", 0], ["ACL", "SETUSER", "app", "on"],
-    ["XGROUP", "CREATE", "stream", "group", "$", "MKSTREAM"], ["CONFIG", "SET", "requirepass", "word"]],
+    ["XGROUP", "CREATE", "stream", "group", "$", "MKSTREAM"], ["CONFIG", "SET", "requirepass", "word"],
+    ["RAFT", "FEED", "CREATE", "feed", "MATCH", "*", "MAXLEN", 5]],
     ids=lambda words: words[0])
 def test_used_node_does_not_load_it(foreign, words):
     node = single()

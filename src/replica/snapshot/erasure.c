@@ -22,12 +22,17 @@ uint64_t erasure_compaction_index(const struct replica *replica) {
     return compacts ? journal_erased_index(replica->journal) : 0;
 }
 
-static void release_sent_files(struct replica *replica) {
+/* False while a witness is still fetching one. It could otherwise never compact its log. */
+static bool release_sent_files(struct replica *replica) {
     for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
         const struct sent_file *sent = &replica->sender->files[node];
-        if (sent->is_replaced && sent->file.position.index < journal_erased_index(replica->journal))
-            replica_sender_release(replica, node);
+        if (!sent->is_replaced ||
+            sent->file.position.index >= journal_erased_index(replica->journal))
+            continue;
+        if (replica->sender->witness_sent_us[node] != 0) return false;
+        replica_sender_release(replica, node);
     }
+    return true;
 }
 
 static bool is_set_aside(const char *name) {
@@ -84,8 +89,7 @@ void erasure_tend(struct replica *replica) {
         return;
     case ERASURE_COMPACTION:
         replica_snapshots_look(replica);
-        if (journal_is_erasing(replica->journal)) return;
-        release_sent_files(replica);
+        if (journal_is_erasing(replica->journal) || !release_sent_files(replica)) return;
         erasure->until_us = 0;
         erasure->phase = ERASURE_REMOVAL;
         return;

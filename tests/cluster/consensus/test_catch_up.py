@@ -101,3 +101,30 @@ def test_rewrite_waits_for_a_transfer():
         expect(Connection(new).info("raft_snapshot_parts_received"), str(4 * MEGABYTES + 1), "received parts")
         await_fact(lambda: client.info("aof_rewrite_in_progress") == "0", "the rewrite ends")
         expect(kept_files(members), [], "kept snapshots")
+
+
+@pytest.mark.long
+def test_rewrite_waits_for_a_witness():
+    """It fetches a snapshot in order to compact its log."""
+    with nodes.Cluster(build.SERVER, 2, slow_link.ARGUMENTS) as members:
+        data_nodes = list(members)
+        witness = slow_link.add_node(members, 1e9, [*slow_link.ARGUMENTS, "--raft-role", "witness"])
+        witness.start()
+        await_fact(lambda: b"raft_num_voting_nodes:3" in witness.ask("INFO raft"), "the witness becomes a voter")
+        slow_link.fill(data_nodes, MEGABYTES)
+        client = Connection(witness)
+        client.do("RAFT", "SNAPSHOT")
+        before = int(client.info("raft_snapshot_parts_received"))
+        witness.link.rate = 1_000_000
+        data_nodes[0].do("INCR", "n")
+        client.do("BGREWRITEAOF")
+
+        def has_finished():
+            for node in data_nodes:
+                node.do("INCR", "n")
+                node.do("BGREWRITEAOF")
+            return client.info("aof_rewrite_in_progress") == "0"
+
+        await_fact(has_finished, "the witness has fetched a whole snapshot")
+        check(int(client.info("raft_snapshot_parts_received")) >= before + 4 * MEGABYTES, "over the slow link")
+        await_fact(lambda: not kept_files(data_nodes), "the kept snapshot is removed")

@@ -184,8 +184,7 @@ def change_settings(admin):
     screen = admin.type("hamok password app")
     new = admin.shell("cat " + printed(r"^The new password is in (.*)", screen))
     admin.application.deploy("renewed", [each.replace(old, new) for each in admin.client_settings("node")])
-    screen = admin.type(printed(r"run: (hamok .*)", screen))
-    admin.type(printed(r"run: (hamok .*)", screen))
+    check("a removed password are closed" in admin.type(printed(r"run: (hamok .*)", screen)), "the second step")
 
     admin.type("hamok rotate-secret")
     check(len(secrets()) == 1 and secrets() != old_secrets, "all files have one new secret")

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -65,7 +64,8 @@ static void await_end_of_input(void) {
  * process ends. */
 static void lock_library_directory(const char *socket) {
     snprintf(watch.library_socket, sizeof(watch.library_socket), "%s", socket);
-    (void)dirname(strcpy(watch.library_directory, watch.library_socket));
+    char *last_slash = strrchr(strcpy(watch.library_directory, watch.library_socket), '/');
+    if (last_slash != NULL) *last_slash = '\0';
     (void)flock(open(watch.library_directory, O_RDONLY | O_CLOEXEC), LOCK_SH | LOCK_NB);
 }
 

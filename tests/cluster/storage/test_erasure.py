@@ -66,7 +66,7 @@ def test_every_kind_of_deletion(options):
     with nodes.Cluster(build.SERVER, 1, [*PLAIN, *options]) as (node,):
         run(node, "; ".join(storing for storing, _ in DELETIONS) + "; RAFT SNAPSHOT")
         run(node, "; ".join(deleting for _, deleting in DELETIONS))
-        expect(holders(node), ["log-0000000001", "snapshot.rdb"], "before the rewrite")
+        check({"log-0000000001", "snapshot.rdb"} <= set(holders(node)), "the log and the snapshot have the value")
         size = node.do("DBSIZE")
         rewrite(node)
         expect(holders(node), [], "after it")

@@ -2,16 +2,18 @@ project('hamok', 'c',
   version: '0.25.0', # The second number is the feature level (src/server/os/version.c).
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=gnu17', 'buildtype=release', 'debug=true', 'warning_level=2', 'b_ndebug=false'])
+  default_options: ['c_std=gnu2x', 'buildtype=release', 'debug=true', 'warning_level=2', 'b_ndebug=false'])
 
 if not meson.get_compiler('c').has_header('gnu/libc-version.h')
   error('Hamok needs Linux with glibc. README.md shows how to run it in containers on other systems.')
 endif
 
-# gnu17 rather than c17: CLOCK_BOOTTIME, fallocate and eventfd are Linux's, not ISO C's.
+# The language is C23 with GNU extensions. Debian 12's meson and GCC know it only as gnu2x.
 add_project_arguments('-D_GNU_SOURCE', '-ffp-contract=off', '-fno-strict-aliasing',
   '-Wconversion', '-Wshadow', '-Wno-sign-conversion', '-Wstrict-prototypes', '-Wmissing-prototypes',
   '-Wno-missing-field-initializers', '-Wno-format-truncation', '-fno-omit-frame-pointer', language: 'c')
+# From GCC 15 on, {0} would clear only the first member of a union, and leave the other bytes undefined.
+add_project_arguments(meson.get_compiler('c').get_supported_arguments('-fzero-init-padding-bits=all'), language: 'c')
 if meson.get_compiler('c').get_id() == 'clang'
   # Its -Wconversion also objects to enum constants that are used as numbers, and to CHECK(!"text").
   add_project_arguments('-Wno-enum-float-conversion', '-Wno-string-conversion', language: 'c')

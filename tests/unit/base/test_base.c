@@ -35,3 +35,24 @@ Test(random, is_the_same_for_the_same_seed_and_within_its_bound) {
         cr_expect_lt(value, 10);
     }
 }
+
+__attribute__((noinline)) static void dirty_the_stack(void) {
+    volatile char bytes[1024];
+    for (size_t i = 0; i < sizeof(bytes); i++)
+        bytes[i] = 1;
+}
+
+__attribute__((noinline)) static bool clears_a_whole_union(void) {
+    union {
+        char first;
+        char all[256];
+    } value = {0};
+    const char *volatile all = value.all;
+    return memchr(all, 1, sizeof(value.all)) == NULL;
+}
+
+/* The standard leaves that to the compiler: see meson.build. */
+Test(base, an_initializer_clears_a_whole_union) {
+    dirty_the_stack();
+    cr_expect(clears_a_whole_union());
+}

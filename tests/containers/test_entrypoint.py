@@ -16,6 +16,7 @@ from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.process import die_with_parent, show_on_failure
 from harness.waits import PATIENCE_SECONDS, await_fact
+from versions import old_releases
 
 pytestmark = pytest.mark.no_sanitizers
 
@@ -252,7 +253,7 @@ def test_forced_options(directory):
 
 
 @contextlib.contextmanager
-def server(*arguments, context=None, **environment):
+def server(*arguments, context=None, program=build.SERVER, **environment):
     """Yields a connection to a server that the entry point has started. `context` is for TLS."""
     port = int(environment.get("REDIS_PORT_NUMBER") or nodes.free_port([]))
     directory, log_path = scope.directory(), os.path.join(scope.directory(), "server.log")
@@ -260,7 +261,7 @@ def server(*arguments, context=None, **environment):
                    "REDIS_ALLOW_REMOTE_CONNECTIONS": "no", "PATH": SERVER_PATH, **environment}
     show_on_failure(log_path)
     with open(log_path, "wb") as log:
-        process = subprocess.Popen([ENTRYPOINT, build.SERVER, *map(str, arguments)], cwd=directory,
+        process = subprocess.Popen([ENTRYPOINT, program, *map(str, arguments)], cwd=directory,
                                    env={name: str(value) for name, value in environment.items()},
                                    stdout=log, stderr=log, preexec_fn=die_with_parent)
     try:
@@ -325,6 +326,7 @@ def test_passwords_and_users(directory):
             check("sesame" not in shown, f"ps does not show the password of {name}")
 
 
+@old_releases.MAY_COMPILE
 def test_password_file_in_an_upgrade(directory):
     """Only a node from before 0.25 whose password would change is refused."""
     def start_with(text, *arguments):
@@ -338,7 +340,9 @@ def test_password_file_in_an_upgrade(directory):
     data, changed = scope.directory(), "would change the secret of REDIS_PASSWORD_FILE"
     expect(start_with(b"\xef\xbb\xbfGate7\r\n"), "valid", "a new node")
     check("UTF-16" in start_with("Gate7".encode("utf-16")), "UTF-16")
-    with server("--dir", data, "--raft-peer-protocol", 24) as connection:
+    old = pathlib.Path(scope.directory(), "hamok-server")
+    old.symlink_to(old_releases.server("7965ca1"))
+    with server("--dir", data, program=old) as connection:
         await_fact(lambda: connection.do("SET", "key", "value") == "+OK", "the server has loaded")
     check(all(changed in start_with(text) for text in (b"\xef\xbb\xbfGate7", b"Gate7\r\n")), "another password")
     expect([start_with(b"Gate7\n\n"), start_with(b"Gate7\r\n", "--requirepass", "a")], ["valid"] * 2, "the same one")

@@ -90,7 +90,8 @@ def test_a_long_unit_causes_no_election(cluster, unit):
     nodes.set_election_timeout(cluster, 1000)
     before = term(leader)
     if unit == "timeouts":
-        replies = transaction(client, [(*QUERY, "TRUTH", "FILTER", "1**" * 900 + "1+" * 200_000 + ".doc")] * 50)
+        slow = "1**" * 900 + "1+" * 200_000 + ".doc"  # With a lower COUNT, few elements would be tested.
+        replies = transaction(client, [(*QUERY, "COUNT", COUNT, "TRUTH", "FILTER", slow)] * 50)
         check(all(str(reply).startswith(TIMEOUT) for reply in replies), "all fail")
         check("share one limit" in replies[-1], f"the last ones do not begin: {replies[-1]}")
     else:

@@ -363,7 +363,8 @@ def test_field_expiry(reference):
 @with_each_reference
 def test_lowered_stream_id(reference):
     """Redis 8 and Valkey refuse an XSETID below a deleted entry, and would then refuse the XADD too."""
-    with nodes.Cluster(build.SERVER, 1) as (node,), Replica(node, program=reference) as replica:
+    cluster = nodes.Cluster(build.SERVER, 1, ["--redis-compatibility", "7.0"])
+    with cluster as (node,), Replica(node, program=reference) as replica:
         client = Connection(node)
         await_online(node, replica)
         for line in ("XADD stream 1-0 f v", "XADD stream 9-0 f v", "XDEL stream 9-0", "XGROUP CREATE stream group 0",

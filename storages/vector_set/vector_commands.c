@@ -524,7 +524,7 @@ static const struct command commands[] = {
                   "i:build-exploration-factor=EF? s:attributes=SETATTR? i:numlinks=M?"},
     {.id = 1201, .name = "vrem", .run = run_vrem, .arity = 3, WRITE_ROW, .since = "8.0.0",
      .flags = COMMAND_WRITE | COMMAND_NEVER_GROWS, .key_flags = "RW DELETE", .element = 2,
-     .complexity = "O(log N)", .summary = "Remove an element from a vector set",
+     .complexity = "O(log N)", .summary = "Delete one named vector, with its attributes",
      .arguments = "k:key#0 s:element"},
     {.id = 1202, .name = "vsetattr", .run = run_vsetattr, .arity = 4, WRITE_ROW, .since = "8.0.0",
      .flags = COMMAND_WRITE | COMMAND_FAST | COMMAND_ADDS_ARGUMENTS, .key_flags = "RW UPDATE",

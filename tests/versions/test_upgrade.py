@@ -424,6 +424,7 @@ class Upgrade:
         version = self.nodes[0].do("EVAL", "return redis.REDIS_VERSION", 0)
         check(version == (b"7.0.15" if self.level < 22 else b"8.6.0"), f"the reported version stays: {version}")
         self.turn_modules_on()
+        self.lead(self.nodes[0])  # A follower would refuse writes after REPLICAOF NO ONE.
         self.try_newer(is_known=True)
         self.find_newer()
         if 18 <= self.level < 22:

@@ -98,7 +98,8 @@ def pipeline(client, commands):
 
 
 def is_refusal(reply):
-    return isinstance(reply, str) and reply.startswith("-") and "OOM" in reply and "of node" in reply
+    causes = ("of node", "recently stopped by the memory limit")
+    return isinstance(reply, str) and reply.startswith("-") and "OOM" in reply and any(map(reply.count, causes))
 
 
 def fill(client, command_of, step, first=0):

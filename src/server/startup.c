@@ -103,6 +103,7 @@ static void configure_raft(const struct server *server, struct raft_config *raft
 }
 
 _Static_assert((int)LEVEL_NEWEST == (int)PEER_PROTOCOL_NEWEST, "a level is what all members speak");
+_Static_assert((int)LEVEL_FLOOR == (int)PEER_PROTOCOL_OLDEST, "no member is below the floor");
 
 /* As far as this directory knows. */
 static bool is_alone(const struct server *server) {

@@ -351,10 +351,10 @@ void replica_resend_to_new_leader(struct replica *replica) {
 void replica_ask_for_origin(struct replica *replica) {
     bool is_wanted = replica->proposer.origin == 0 && !replica->is_removed && !replica->stopping;
     if (!is_wanted || replica->known_leader == 0) return;
+    /* Without an origin, this node neither serves nor proposes commands. */
+    if (storages_level(replica->storages) < LEVEL_FLOOR) return;
     /* A witness seals nothing, but the entry ends the waits of the clients that it had as a data
      * node, and records its role. */
-    if (replica->config.is_witness && storages_level(replica->storages) < LEVEL_OF_WITNESSES)
-        return;
     if (replica->config.is_witness &&
         INJECTED(replica->config.planted_witness, WITNESS_PLANTED_NO_ORIGIN))
         return;

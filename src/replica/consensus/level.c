@@ -20,7 +20,8 @@ static uint32_t spoken_by_all(const struct replica *replica) {
         if (id != replica->config.raft.id && replica->speaks[id] < spoken)
             spoken = replica->speaks[id];
     }
-    return spoken;
+    /* A member that is unreachable cannot return with less than the floor. */
+    return spoken < LEVEL_FLOOR ? LEVEL_FLOOR : spoken;
 }
 
 void replica_tend_level(struct replica *replica) {

@@ -499,7 +499,7 @@
     X(RAFT_ROLE, "raft-role", NULL, "data", 0, NULL, CONFIG_CHOICE_OF(role))                       \
     X(RAFT_PRIORITY, "raft-priority", NULL, "1", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 1))    \
     X(RAFT_REPLACE_LOST, "raft-replace-lost", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)     \
-    X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "25", 0, NULL, CONFIG_INTEGER_OF(2, 25))     \
+    X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "25", 0, NULL, CONFIG_INTEGER_OF(24, 25))    \
     X(LUA_ACCEPT_PROBE, "lua-accept-probe", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
     X(RAFT_READ_MODE, "raft-read-mode", NULL, "index", 0, NULL, CONFIG_CHOICE_OF(read_mode))       \
     X(RAFT_LOG, "raft-log", NULL, "yes", 0, NULL, CONFIG_YES_NO)                                   \

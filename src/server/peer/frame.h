@@ -11,10 +11,9 @@
 
 #include "base/buffer.h"
 
-/* Versions of the peer protocol, which the handshake agrees upon; docs/internals/versioning.md
- * tells what each one brought. Neighbours work together: what a release speaks, the next one
- * speaks, too. */
-enum { PEER_PROTOCOL_OLDEST = 2, PEER_PROTOCOL_NEWEST = 25 };
+/* The versions of the peer protocol that the handshake can choose: that of the last release, and
+ * this one's (docs/internals/versioning.md). */
+enum { PEER_PROTOCOL_OLDEST = 24, PEER_PROTOCOL_NEWEST = 25 };
 
 enum { FRAME_HEADER_SIZE = 16 };
 

@@ -116,9 +116,7 @@ static void take_hello(const struct call *call, struct bytes body) {
 
 static void take_refusal(struct place *place, struct bytes body) {
     struct buffer text = {0};
-    buffer_append_format(&text, "refuses this node: it ");
-    handshake_put_refusal(body, &text);
-    buffer_append_byte(&text, '\0');
+    handshake_describe_refusal(body, &text);
     note_trouble(place, text.data);
     buffer_clear(&text);
 }

@@ -697,6 +697,11 @@ static bool parse_number(const struct config_row *row, struct bytes text, int64_
         if (!number_parse_i64(text, value))
             return refuse(error, "argument couldn't be parsed into an integer");
         if (is_cut(row, *value)) *value = row->maximum;
+        if (row == &config_rows[CONFIG_RAFT_PEER_PROTOCOL_ROW] && *value < row->minimum) {
+            buffer_append_format(error, "versions below %lld are not supported: remove this line",
+                                 (long long)row->minimum);
+            return false;
+        }
         return within_bounds(row, *value, error);
     case CONFIG_MEMORY_OR_PERCENT:
         if (parse_percent(text, value)) {

@@ -1096,6 +1096,7 @@ static void print_node_role(const struct info_facts *facts, struct buffer *out) 
 DEFINE_NUMBER(raft_node_id, facts->server->identity.id)
 DEFINE_NUMBER(raft_leader_id, status_leader(facts->server))
 DEFINE_NUMBER(raft_current_term, facts->raft == NULL ? 0 : raft_term(facts->raft))
+DEFINE_NUMBER(raft_feature_level, storages_level(replica_storages(facts->server->replica)))
 DEFINE_NUMBER(raft_node_count, facts->members->count)
 DEFINE_NUMBER(raft_voter_count, __builtin_popcount(members_voters(facts->members) |
                                                    members_next_voters(facts->members)))
@@ -1322,6 +1323,7 @@ static const struct info_field raft_fields[] = {
     NUMBER("raft_transfer_to", raft_transfer_to),
     NUMBER("raft_heartbeat_interval_ms", heartbeat_ms),
     NUMBER("raft_election_timeout_ms", election_ms),
+    NUMBER("raft_feature_level", raft_feature_level),
     NUMBER("raft_num_nodes", raft_node_count),
     NUMBER("raft_num_voting_nodes", raft_voter_count),
     NUMBER("raft_num_witnesses", raft_witness_count),

@@ -3,12 +3,16 @@
 
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
+#include <stdio.h>
 
 #include "base/number.h"
 #include "src/server/peer/frame.h"
 
-enum { REFUSAL_MAX = 200 };
 static const char magic[8] = {'H', 'A', 'M', 'O', 'K', 'P', 'R', '\n'};
+static const char upgrade_remedy[] =
+    "finish the upgrade to 0.24 first and remove "
+    "raft-peer-protocol, or stop all nodes and upgrade them together";
+_Static_assert(PEER_PROTOCOL_OLDEST == 24, "upgrade_remedy names the last release");
 static const char removed[] = "is no member of this cluster any more: configuration ";
 
 /* --- HELLO ----------------------------------------------------------------------------------- */
@@ -51,7 +55,7 @@ enum error handshake_take_hello(struct bytes body, struct hello *hello) {
     hello->newest = load_u32(at);
     for (size_t i = 0; i < HANDSHAKE_PROBES; i++)
         hello->probes[i] = load_u32(at + 4 * (i + 1));
-    if (hello->newest < hello->version) hello->newest = hello->version; /* version 2 */
+    if (hello->newest < hello->version) hello->newest = hello->version;
     return ERROR_NONE;
 }
 
@@ -62,6 +66,20 @@ uint32_t handshake_version(const struct hello *hello, enum handshake_side side, 
     }
     if (hello->newest < newest) newest = hello->newest;
     return newest >= PEER_PROTOCOL_OLDEST && newest >= hello->version ? newest : 0;
+}
+
+void handshake_describe_mismatch(const struct hello *hello, enum handshake_side side,
+                                 uint32_t newest, char text[static HANDSHAKE_REFUSAL_SIZE]) {
+    if (hello->version > newest)
+        snprintf(text, HANDSHAKE_REFUSAL_SIZE,
+                 "requires peer protocol version %u, but is offered only %u: upgrade the older "
+                 "nodes one release at a time, and remove raft-peer-protocol",
+                 hello->version, newest);
+    else
+        snprintf(text, HANDSHAKE_REFUSAL_SIZE,
+                 "supports only peer protocol version %u, but %d is required: %s",
+                 side == HANDSHAKE_DIALLER ? hello->newest : hello->version, PEER_PROTOCOL_OLDEST,
+                 upgrade_remedy);
 }
 
 bool handshake_scripts_differ(const struct hello *hello,
@@ -139,8 +157,32 @@ enum error handshake_take_removal(struct bytes text, uint64_t *index) {
 }
 
 void handshake_put_refusal(struct bytes text, struct buffer *out) {
-    for (size_t i = 0; i < text.size && i < REFUSAL_MAX; i++) {
+    for (size_t i = 0; i < text.size && i < HANDSHAKE_REFUSAL_SIZE; i++) {
         bool is_control = (unsigned char)text.data[i] < ' ' || text.data[i] == 0x7f;
         buffer_append_byte(out, is_control ? '?' : text.data[i]);
     }
+}
+
+/* A node below PEER_PROTOCOL_OLDEST refuses with one of these texts, and without a HELLO that would
+ * state its version. */
+static bool is_from_older_node(struct bytes refusal) {
+    static const char *const beginnings[] = {"supports no peer protocol version in common",
+                                             "speaks no version of the peer protocol"};
+    for (size_t i = 0; i < COUNT_OF(beginnings); i++) {
+        struct bytes beginning = bytes_of_text(beginnings[i]);
+        if (bytes_equal(bytes_slice(refusal, 0, beginning.size), beginning)) return true;
+    }
+    return false;
+}
+
+void handshake_describe_refusal(struct bytes refusal, struct buffer *out) {
+    if (is_from_older_node(refusal)) {
+        buffer_append_format(
+            out, "supports only peer protocol version %d or lower, but %d is required: %s",
+            PEER_PROTOCOL_OLDEST - 1, PEER_PROTOCOL_OLDEST, upgrade_remedy);
+    } else {
+        buffer_append_format(out, "refuses this node: it ");
+        handshake_put_refusal(refusal, out);
+    }
+    buffer_append_byte(out, '\0');
 }

@@ -2,11 +2,11 @@
  * frames that are in no module of their own. peers.h has links and who may talk; this has bytes.
  *
  *   HELLO    magic 8, version 4, float model 4, purpose 4, id 4, cluster 16, node 16, nonce 16, and
- *            32 more. The dialler names the oldest version it speaks. Its last 32 bytes, which
- *            version 2 left zero and did not read, are the newest version, 4, and what its scripts
- *            come to at each of the last 7 versions, 4 each (src/lua/probe.h), that of version N
- *            at place N % 7. The acceptor names the version that is spoken from now on; its last 32
- *            bytes are its proof.
+ *            32 more. The dialler names the oldest version it speaks. Its last 32 bytes are the
+ *            newest version, 4, and what its scripts come to at each of the last 7 versions, 4 each
+ *            (src/lua/probe.h), that of version N at place N % 7. The acceptor names the version
+ *            that is spoken from now on; its last 32 bytes are its proof. This layout never
+ *            changes, so that nodes of any two releases can report that their versions differ.
  *   PROOF    HMAC-SHA-256 (RFC 2104), keyed with raft-secret, of the role, the dialler's nonce, the
  *            acceptor's, the purpose (1 byte) and the cluster; zeros where no secret is set
  *   REFUSAL  a text; it may be the removal notice, which ends with a configuration's index
@@ -23,6 +23,7 @@ enum {
     HANDSHAKE_NONCE_SIZE = 16,
     HANDSHAKE_PROOF_SIZE = 32,
     HANDSHAKE_PROBES = 7,
+    HANDSHAKE_REFUSAL_SIZE = 200, /* the receiver logs no more of a refusal */
     HANDSHAKE_HELLO_SIZE =
         8 + 4 * 4 + 2 * IDENTITY_ID_SIZE + HANDSHAKE_NONCE_SIZE + HANDSHAKE_PROOF_SIZE
 };
@@ -47,6 +48,9 @@ enum error handshake_take_hello(struct bytes body, struct hello *hello) MUST_USE
 /* The version that is spoken from now on, by what the other `side` has said: the newest that it and
  * this node, which knows PEER_PROTOCOL_OLDEST to `newest`, both know. 0: there is none. */
 uint32_t handshake_version(const struct hello *hello, enum handshake_side side, uint32_t newest);
+/* Explains why handshake_version() returned 0. The subject of the text is the other node. */
+void handshake_describe_mismatch(const struct hello *hello, enum handshake_side side,
+                                 uint32_t newest, char text[static HANDSHAKE_REFUSAL_SIZE]);
 
 /* Whether scripts may come to other results there than here, where they come to `probes` and
  * `newest` is the newest version, at the version that is spoken from now on. */
@@ -75,3 +79,5 @@ void handshake_put_removal(uint64_t index, struct buffer *out);
 enum error handshake_take_removal(struct bytes text, uint64_t *index) MUST_USE;
 /* A refusal as a line of the log may have it: bounded, and no control characters. */
 void handshake_put_refusal(struct bytes text, struct buffer *out);
+/* Appends the refusal of a HELLO as a C string whose subject is the refusing node. */
+void handshake_describe_refusal(struct bytes refusal, struct buffer *out);

@@ -106,7 +106,6 @@ const char *describe_other_host(const struct link *link, const char *host,
 
 static const char other_secret[] = "has a different raft-secret: set the same one on all nodes";
 static const char came_too_early[] = "came before this node has founded its cluster";
-static const char unknown_purpose[] = "requested an unknown type of connection";
 static const char no_member[] = "is not a member of this cluster";
 
 /* Why the member with this id cannot be talked to; NULL if it can. */
@@ -123,9 +122,9 @@ static const char *member_problem(const struct peers *peers, const struct hello 
            "or run " MEND_REPLACE("id");
 }
 
-/* Why the other node cannot be talked to; NULL if it can. */
+/* Why the other node cannot be talked to; NULL if it can. The result may be in `text`. */
 static const char *hello_problem(const struct link *link, const struct hello *hello,
-                                 uint32_t expected_id) {
+                                 uint32_t expected_id, char text[static FOUNDING_TEXT_SIZE]) {
     const struct peers *peers = link->peers;
     const struct identity *identity = own(peers);
     bool trusts_certificates = config_link_tls(peers->config.directives) == CONFIG_TLS_YES;
@@ -145,8 +144,8 @@ static const char *hello_problem(const struct link *link, const struct hello *he
     }
     if (is_unprotected && !socket_owner_is_this_user(link->stream.fd)) return socket_owner_problem;
     if (agree_on_protocol(link, hello) == 0) {
-        return "supports no peer protocol version in common with this node: upgrade the older "
-               "nodes, one release at a time";
+        handshake_describe_mismatch(hello, other_side(link), peers->config.protocol, text);
+        return text;
     }
     if (peers->config.secret_required && is_unprotected) {
         return "is not a loopback cluster and no raft-secret is set: set the same one on all nodes";
@@ -164,7 +163,8 @@ static const char *hello_problem(const struct link *link, const struct hello *he
         return "would compute different results in scripts: install the same build on all nodes";
     }
     if (hello->purpose == LINK_FOUNDING || hello->purpose == LINK_JOIN) return NULL;
-    if (hello->purpose != LINK_CONTROL && hello->purpose != LINK_BULK) return unknown_purpose;
+    if (hello->purpose != LINK_CONTROL && hello->purpose != LINK_BULK)
+        return "requested an unknown type of connection";
     if (memcmp(hello->cluster, identity->cluster, IDENTITY_ID_SIZE) != 0) {
         return "belongs to another cluster: check addresses and data directories";
     }
@@ -207,7 +207,8 @@ bool dialler_takes_hello(struct link *link, struct bytes body) {
         return false;
     }
     hello.purpose = link->purpose;
-    const char *problem = hello_problem(link, &hello, link->position + 1);
+    char text[FOUNDING_TEXT_SIZE];
+    const char *problem = hello_problem(link, &hello, link->position + 1, text);
     if (problem != NULL) {
         if (!has_hung_up(link, problem)) complain_of(link, problem);
         link_close(link);
@@ -239,10 +240,12 @@ bool acceptor_takes_hello(struct link *link, struct bytes body) {
     }
     bool early = hello.purpose != LINK_FOUNDING && !link->peers->founded;
     if (early && hello.purpose == LINK_CONTROL) guest_note_claim(link);
-    const char *problem = early ? came_too_early : hello_problem(link, &hello, 0);
+    link->protocol = agree_on_protocol(link, &hello);
+    link->is_incompatible = link->protocol == 0;
+    char text[FOUNDING_TEXT_SIZE];
+    const char *problem = early ? came_too_early : hello_problem(link, &hello, 0, text);
     bool is_member =
         problem == NULL && (hello.purpose == LINK_CONTROL || hello.purpose == LINK_BULK);
-    char text[FOUNDING_TEXT_SIZE];
     const char *host = is_member ? link->peers->peer[hello.id - 1].status.host : NULL;
     if (is_member && !is_at_host(link, host)) problem = describe_other_host(link, host, text);
     link->is_trusted = is_member || link->stream.tls == NULL || has_secret(link->peers);
@@ -258,7 +261,6 @@ bool acceptor_takes_hello(struct link *link, struct bytes body) {
     link->purpose = (uint8_t)hello.purpose;
     link->position = hello.purpose == LINK_SHARD ? 0 : hello.id;
     memcpy(link->other_uuid, hello.node, IDENTITY_ID_SIZE);
-    link->protocol = agree_on_protocol(link, &hello);
     memcpy(link->other_nonce, hello.nonce, HANDSHAKE_NONCE_SIZE);
     link->state = LINK_PROOF;
     send_hello(link);
@@ -319,13 +321,9 @@ bool take_refusal(struct link *link, struct bytes body) {
     look_at_removal(link, body);
     if (bytes_equal(body, bytes_of_text(came_too_early))) {
         if (link->purpose == LINK_SHARD) note_problem(link, "has not bootstrapped its cluster yet");
-    } else if (link->purpose == LINK_SHARD && bytes_equal(body, bytes_of_text(unknown_purpose))) {
-        complain_of(link, "runs a release without shards (0.11 or older): upgrade it");
     } else {
         struct buffer text = {0};
-        buffer_append_format(&text, "refuses this node: it ");
-        handshake_put_refusal(body, &text); /* Whoever says so may have proved nothing yet. */
-        buffer_append_byte(&text, '\0');
+        handshake_describe_refusal(body, &text);
         complain_of(link, text.data);
         buffer_clear(&text);
     }

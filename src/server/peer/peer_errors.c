@@ -48,9 +48,13 @@ void complain_of(struct link *link, const char *problem) {
 }
 
 void complain_of_accepted(struct link *link, const char *problem) {
+    struct peers *peers = link->peers;
+    /* All nodes of an older cluster dial every second, and each would get a line of its own. */
+    double elapsed = ev_now(peers->config.loop) - peers->incompatible.told_at;
+    if (link->is_incompatible && elapsed >= 0 && elapsed < same_line_seconds) return;
     char text[FOUNDING_TEXT_SIZE];
     snprintf(text, sizeof(text), "a node at %s %s", link->address, problem);
-    complain(link->peers, &link->peers->refused, text);
+    complain(peers, link->is_incompatible ? &peers->incompatible : &peers->refused, text);
 }
 
 void complain_of_handshake(struct link *link, const char *failure) {

@@ -41,6 +41,7 @@ struct link {
     uint32_t next_address; /* to try first, of those that the name has */
     char nonce[HANDSHAKE_NONCE_SIZE], other_nonce[HANDSHAKE_NONCE_SIZE];
     char other_uuid[IDENTITY_ID_SIZE]; /* acceptor: the dialler's */
+    bool is_incompatible;              /* acceptor: there is no protocol version in common */
     bool is_outsider;                  /* acceptor: no member any more, and to be told so */
     bool is_trusted; /* acceptor: without a secret only who shows a certificate for its address */
     /* acceptor: the configuration that is_outsider is about. A later one may list the dialler. */
@@ -94,7 +95,7 @@ struct peers {
     struct link *accepted;
     struct link *gone; /* accepted and closed: freed when nobody can be inside of them */
     ev_timer look;     /* once a second */
-    struct complaint refused, not_accepted, not_read, silent;
+    struct complaint refused, incompatible, not_accepted, not_read, silent;
     uint32_t unproved;
     struct peer_port *port;
     struct tls_worker *worker; /* NULL: no link was encrypted yet */

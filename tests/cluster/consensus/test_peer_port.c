@@ -31,7 +31,7 @@ enum {
     KIND_ADDRESS
 };
 enum { PURPOSE_CONTROL = 1, PURPOSE_BULK, PURPOSE_FOUNDING, PURPOSE_JOIN };
-enum { PROTOCOL = 2, HELLO_SIZE = 104, NAMED_PACKET_KINDS = 16, UNPROVED_MAX = 64 };
+enum { PROTOCOL = 24, HELLO_SIZE = 104, NAMED_PACKET_KINDS = 16, UNPROVED_MAX = 64 };
 
 static int dial(struct cluster *cluster, int node) {
     int fd = connect_port(cluster->nodes[node].port + PEER_PORT_OFFSET);
@@ -232,10 +232,10 @@ static const struct {
     struct introduction as;
 } introductions[] = {
     {"a version of the past",
-     "no peer protocol version in common",
+     "supports only peer protocol version 1, but 24 is required",
      {1, __LDBL_MANT_DIG__, PURPOSE_FOUNDING, 0, false, 0, 0}},
     {"a version to come",
-     "no peer protocol version in common",
+     "requires peer protocol version 99",
      {99, __LDBL_MANT_DIG__, PURPOSE_FOUNDING, 0, false, 0, 0}},
     {"another architecture", "floating-point", {PROTOCOL, 113, PURPOSE_FOUNDING, 0, false, 0, 0}},
     {"another interpreter",

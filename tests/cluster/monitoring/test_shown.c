@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "storages/core/command/levels.h"
 #include "tests/harness/harness.h"
 
 /* pytest marks of this file: heavy */
@@ -320,6 +321,7 @@ Test(shown, tells_of_work, .init = begin, .fini = end) {
     cr_expect(0 < half && half <= most && most <= number("raft_fsync_usec_max") * 1.01);
     cr_expect_eq(number("raft_first_index"), 1);
     EXPECT_SHOWN("raft_voted_for", "1");
+    cr_expect_eq(number("raft_feature_level"), LEVEL_NEWEST);
     AWAIT(number("expired_keys") >= 1);
     cr_assert(ask_is(client, "OK", "CONFIG RESETSTAT"));
     AWAIT(number("raft_fsync_usec_p99") == 0 || (ask_is(client, "OK", "CONFIG RESETSTAT"), false));

@@ -287,6 +287,8 @@ Test(config, refuses_wrong_lines_and_says_how_to_mend_them, .init = begin, .fini
          "Invalid client class specified in buffer limit configuration."},
         {"notify-keyspace-events XYZ", "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."},
         {"rename-command GET", "wrong number of arguments"},
+        {"raft-peer-protocol 23", "versions below 24 are not supported: remove this line"},
+        {"raft-peer-protocol 26", "argument must be between 24 and 25 inclusive"},
         {"databases 0", "argument must be between 1 and 256 inclusive"},
         {"databases 2147483648", "argument must be between 1 and 256 inclusive"},
         {"p\xc3\xb6rt 1", "Bad directive or wrong number of arguments: the name contains a space, "

@@ -86,14 +86,13 @@ Test(handshake, the_newest_version_that_both_know_is_spoken) {
         uint32_t version, newest; /* what it said */
         uint32_t own_newest, agreed;
     } cases[] = {
-        {HANDSHAKE_DIALLER, 2, 3, 3, 3},  {HANDSHAKE_DIALLER, 2, 2, 3, 2},
-        {HANDSHAKE_DIALLER, 2, 3, 2, 2},  {HANDSHAKE_DIALLER, 2, 9, 3, 3},
-        {HANDSHAKE_DIALLER, 3, 3, 3, 3},  {HANDSHAKE_DIALLER, 3, 3, 2, 0},
-        {HANDSHAKE_DIALLER, 4, 9, 3, 0},  {HANDSHAKE_DIALLER, 1, 1, 3, 0},
-        {HANDSHAKE_DIALLER, 1, 2, 3, 2},  {HANDSHAKE_DIALLER, 0, 0, 3, 0},
-        {HANDSHAKE_ACCEPTOR, 2, 2, 3, 2}, {HANDSHAKE_ACCEPTOR, 3, 3, 3, 3},
-        {HANDSHAKE_ACCEPTOR, 3, 3, 2, 0}, {HANDSHAKE_ACCEPTOR, 1, 1, 3, 0},
-        {HANDSHAKE_ACCEPTOR, 4, 4, 3, 0},
+        {HANDSHAKE_DIALLER, 24, 25, 25, 25},  {HANDSHAKE_DIALLER, 2, 24, 25, 24},
+        {HANDSHAKE_DIALLER, 24, 25, 24, 24},  {HANDSHAKE_DIALLER, 24, 29, 25, 25},
+        {HANDSHAKE_DIALLER, 25, 25, 25, 25},  {HANDSHAKE_DIALLER, 25, 25, 24, 0},
+        {HANDSHAKE_DIALLER, 26, 29, 25, 0},   {HANDSHAKE_DIALLER, 2, 23, 25, 0},
+        {HANDSHAKE_DIALLER, 0, 0, 25, 0},     {HANDSHAKE_ACCEPTOR, 24, 24, 25, 24},
+        {HANDSHAKE_ACCEPTOR, 25, 25, 25, 25}, {HANDSHAKE_ACCEPTOR, 25, 25, 24, 0},
+        {HANDSHAKE_ACCEPTOR, 23, 23, 25, 0},  {HANDSHAKE_ACCEPTOR, 26, 26, 25, 0},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct hello hello = {.version = cases[i].version, .newest = cases[i].newest};
@@ -111,7 +110,7 @@ Test(handshake, scripts_are_compared_at_the_version_that_is_spoken) {
     } cases[] = {
         {"equal", {[4] = 9}, 4, {[4] = 9}, 4, false},
         {"another one", {[4] = 9}, 4, {[4] = 8}, 4, true},
-        {"a release that says none", {0}, 4, {[4] = 8}, 4, false},
+        {"a node that sends none", {0}, 4, {[4] = 8}, 4, false},
         {"only the newer version differs", {[4] = 9, [5] = 7}, 5, {[4] = 9}, 4, false},
         {"the older one is not spoken", {[4] = 9, [5] = 7}, 5, {[4] = 8, [5] = 7}, 5, false},
         {"this node is newer", {[4] = 9}, 4, {[4] = 8, [5] = 7}, 5, true},
@@ -125,16 +124,26 @@ Test(handshake, scripts_are_compared_at_the_version_that_is_spoken) {
     }
 }
 
-/* It sent zeros where the newest stands now. */
-Test(handshake, a_dialler_of_version_2_is_understood) {
-    struct hello sent = a_hello(), heard;
-    sent.newest = 0;
-    struct buffer body = {0};
-    handshake_put_hello(&sent, HANDSHAKE_DIALLER, &body);
-    cr_assert_eq(handshake_take_hello(buffer_bytes(&body), &heard), ERROR_NONE);
-    cr_expect_eq(heard.newest, 2);
-    cr_expect_eq(handshake_version(&heard, HANDSHAKE_DIALLER, NEWEST), 2);
-    buffer_clear(&body);
+Test(handshake, a_mismatch_names_the_version_and_a_remedy_within_a_refusal) {
+    static const struct {
+        uint32_t version, newest;
+        const char *beginning, *end;
+    } cases[] = {
+        {2, 23, "supports only peer protocol version 23, but 24", "upgrade them together"},
+        {2, 0, "supports only peer protocol version 2, but 24", "upgrade them together"},
+        {26, 27, "requires peer protocol version 26, but is offered only 25", "raft-peer-protocol"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct hello sent = {.version = cases[i].version, .newest = cases[i].newest}, heard;
+        struct buffer body = {0};
+        char text[HANDSHAKE_REFUSAL_SIZE];
+        handshake_put_hello(&sent, HANDSHAKE_DIALLER, &body);
+        cr_assert_eq(handshake_take_hello(buffer_bytes(&body), &heard), ERROR_NONE);
+        handshake_describe_mismatch(&heard, HANDSHAKE_DIALLER, 25, text);
+        cr_expect_eq(strstr(text, cases[i].beginning), text, "%s", text);
+        cr_expect_str_eq(text + strlen(text) - strlen(cases[i].end), cases[i].end);
+        buffer_clear(&body);
+    }
 }
 
 /* --- PROOF ----------------------------------------------------------------------------------- */
@@ -280,6 +289,24 @@ Test(handshake, a_refusal_is_one_printable_line) {
     handshake_put_refusal(bytes_of(text, sizeof(text)), &line);
     cr_expect_eq(line.size, 200);
     buffer_clear(&line);
+}
+
+Test(handshake, the_refusal_of_an_older_node_gets_a_remedy) {
+    static const struct {
+        const char *refusal, *beginning;
+    } cases[] = {
+        {"supports no peer protocol version in common with this node: upgrade the older nodes",
+         "supports only peer protocol version 23 or lower, but 24 is required: finish the upgrade"},
+        {"speaks no version of the peer protocol that this node speaks: bring all nodes to",
+         "supports only peer protocol version 23 or lower"},
+        {"supports only", "refuses this node: it supports only"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct buffer text = {0};
+        handshake_describe_refusal(bytes_of_text(cases[i].refusal), &text);
+        cr_expect_eq(strstr(text.data, cases[i].beginning), text.data, "%s", text.data);
+        buffer_clear(&text);
+    }
 }
 
 /* --- frames ---------------------------------------------------------------------------------- */

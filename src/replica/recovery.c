@@ -74,7 +74,7 @@ static void fail_short(struct replica *replica) {
 }
 
 /* Whether a power failure explains that the node's own snapshot is ahead of its intact log. See
- * docs/internals/versioning.md#snapshots-that-did-not-wait-for-the-log. */
+ * storages/core/old_logs/README.md#snapshots-that-did-not-wait-for-the-log. */
 static bool has_lost_unsynced_end(const struct replica *replica) {
     const struct snapshots *snapshots = &replica->snapshots;
     const struct journal *journal = replica->journal;

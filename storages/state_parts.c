@@ -465,7 +465,7 @@ static const struct state_part emitter_part = {.name = RDB_AUX_EMITTER,
 static void save_shards(const struct storages *storages, struct part_writer *writer) {
     if (storages->shards == NULL) return;
     /* Redis logs a field whose name begins with a percent sign when it loads the file. */
-    if (storages->level >= LEVEL_OF_SHARD_NOTE && shard_state_is_partial(storages->shards))
+    if (shard_state_is_partial(storages->shards))
         rdb_put_aux(writer->output, BYTES("%warning"),
                     BYTES("this file has the keys of only one shard: see hamok-backup --merge"));
     struct shard_state_parts parts;

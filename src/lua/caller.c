@@ -14,7 +14,6 @@
 #include "src/lua/script_info.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/command/module_table.h"
-#include "storages/core/command/old_help.h"
 #include "storages/core/command/restrictions.h"
 #include "storages/core/command/wait_arguments.h"
 #include "storages/core/delivery/delivery.h"
@@ -24,6 +23,8 @@
 #include "storages/core/keyspace/script_clock.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/work.h"
+#include "storages/core/old_logs/first_levels.h"
+#include "storages/core/old_logs/old_help.h"
 #include "storages/core/scripts/scripts.h"
 #include "storages/core/slots/key_slot.h"
 #include "storages/core/structures/renamed_commands.h"
@@ -314,7 +315,7 @@ static const struct command *find_command(const struct caller *caller, const str
 static bool is_known(const struct caller *caller, const struct command *command) {
     const struct command_call *outer = caller->outer;
     uint32_t level = outer->is_imported ? LEVEL_NEWEST : storages_level(outer->storages);
-    if (command == NULL || command->level > level || command->script_level > level) return false;
+    if (command == NULL || !level_has_command(level, command)) return false;
     return !command_is_disabled(outer->storages, command) || outer->is_imported;
 }
 
@@ -323,8 +324,8 @@ static const char *unknown_error(const struct caller *caller, const struct comma
                                  char room[ACL_VERDICT_TEXT_SIZE]) {
     const struct command_call *outer = caller->outer;
     char text[MODULE_REFUSAL_SIZE];
-    if (command == NULL || command->module == 0 || !command_has_level(outer, command->level) ||
-        !command_has_level(outer, module_level(command->module)))
+    if (command == NULL || command->module == 0 ||
+        !level_has_command(command_level(outer), command))
         return "ERR Unknown Redis command called from script";
     (void)snprintf(room, ACL_VERDICT_TEXT_SIZE, "%s (Unknown Redis command called from script)",
                    command_disabled_error(outer->storages, command, text));

@@ -31,21 +31,12 @@ static bool read_key_count(struct command_call *call, uint32_t *count) {
     return runner_read_key_count(call, REPLY_NOT_INTEGER, count);
 }
 
-/* Older members know no other way to keep a script in the cache. */
-static bool needs_logged_run(const struct storages *storages, const struct script *script) {
-    return storages_level(storages) < LEVEL_OF_SCRIPT_USES && script != NULL &&
-           scripts_is_aging(storages_scripts(storages), script);
-}
-
 /* `script`: as it is remembered; or NULL. */
 static void run_source(struct command_call *call, const struct source *source, uint32_t key_count,
                        const struct script *script) {
     struct engine_program program = program_of(source);
     if (script != NULL && !call->only_reads) storages_touch_script(call->storages, script);
     if (script != NULL && call->only_reads) storages_note_script_read(call->storages, script);
-    /* A trial must not run twice, because the second run might write: see odds_of(). */
-    if (call->only_reads && !call->is_trial && needs_logged_run(call->storages, script))
-        call->to_be_logged = true;
     struct habit habit = runner_run(call, &program, (struct bytes){0}, key_count, &source->shebang,
                                     script == NULL ? (struct habit){0} : script->habit);
     if (script != NULL) storages_note_run(call->storages, script, habit);
@@ -156,12 +147,6 @@ static bool evalsha_may_write(const struct storages *storages, const struct byte
     return text_may_write(find_script(storages, args[1]));
 }
 
-static enum read_odds odds_of(const struct storages *storages, const struct script *script) {
-    enum read_odds odds = runner_read_odds(script->habit, script_text(script));
-    if (LIKELY(!needs_logged_run(storages, script)) || habit_is_new(script->habit)) return odds;
-    return odds == READS_ALWAYS ? READS_UNSEEN : READS_UNLIKELY;
-}
-
 /* Nearly all scripts that only read do not say so. Of a long text the name alone takes longer than
  * the log. */
 static enum read_odds eval_likely_reads(const struct command_trial *trial) {
@@ -170,12 +155,12 @@ static enum read_odds eval_likely_reads(const struct command_trial *trial) {
     if (text.size > TEXT_MAX) return READS_UNLIKELY;
     const struct script *script = find_text(trial->storages, text);
     return script == NULL ? runner_read_odds((struct habit){0}, text)
-                          : odds_of(trial->storages, script);
+                          : runner_read_odds(script->habit, script_text(script));
 }
 
 static enum read_odds evalsha_likely_reads(const struct command_trial *trial) {
     const struct script *script = find_script(trial->storages, trial->args[1]);
-    return script == NULL ? READS_UNLIKELY : odds_of(trial->storages, script);
+    return script == NULL ? READS_UNLIKELY : runner_read_odds(script->habit, script_text(script));
 }
 
 /* Only a new text would go through the log. */
@@ -300,7 +285,6 @@ static const struct command script_commands[] = {
      .writes_with = "",
      .may_write = eval_may_write,
      .likely_reads = eval_likely_reads,
-     .level = LEVEL_OF_SCRIPTS,
      .flags = RUN_FLAGS | COMMAND_MAY_REPLICATE,
      .only_reads = text_only_reads,
      .declares_writes = text_declares_writes,
@@ -322,7 +306,6 @@ static const struct command script_commands[] = {
      .writes_with = "",
      .may_write = evalsha_may_write,
      .likely_reads = evalsha_likely_reads,
-     .level = LEVEL_OF_SCRIPTS,
      .flags = RUN_FLAGS | COMMAND_MAY_REPLICATE,
      .only_reads = name_only_reads,
      .declares_writes = name_declares_writes,
@@ -343,7 +326,6 @@ static const struct command script_commands[] = {
      .writes_with = "",
      .may_write = eval_ro_may_write,
      .likely_reads = eval_ro_likely_reads,
-     .level = LEVEL_OF_SCRIPTS,
      .flags = RUN_FLAGS | COMMAND_READONLY | COMMAND_NEVER_GROWS,
      .keys = {.numkeys_at = 2},
      .key_flags = "RO ACCESS",
@@ -361,7 +343,6 @@ static const struct command script_commands[] = {
      .place = COMMAND_LOG,
      .effect = EFFECT_NONE,
      .writes_with = "",
-     .level = LEVEL_OF_SCRIPTS,
      .flags = RUN_FLAGS | COMMAND_READONLY | COMMAND_NEVER_GROWS,
      .keys = {.numkeys_at = 2},
      .key_flags = "RO ACCESS",
@@ -387,7 +368,6 @@ static const struct command script_commands[] = {
      .arity = 3,
      .place = COMMAND_LOG,
      .effect = EFFECT_NONE,
-     .level = LEVEL_OF_SCRIPTS,
      .flags = COMMAND_NOSCRIPT | COMMAND_STALE,
      .categories = "scripting",
      .tips = "request_policy:all_nodes response_policy:all_succeeded",
@@ -402,7 +382,6 @@ static const struct command script_commands[] = {
      .run = run_exists,
      .arity = -3,
      .place = COMMAND_READ,
-     .level = LEVEL_OF_SCRIPTS,
      .flags = COMMAND_NOSCRIPT,
      .categories = "scripting",
      .tips = "request_policy:all_shards response_policy:agg_logical_and",
@@ -419,7 +398,6 @@ static const struct command script_commands[] = {
      .place = COMMAND_LOG,
      .waits = true, /* The cache decides whether the client's next script goes through the log. */
      .effect = EFFECT_NONE,
-     .level = LEVEL_OF_SCRIPTS,
      .flags = COMMAND_NOSCRIPT | COMMAND_NEVER_GROWS,
      .categories = "scripting",
      .tips = "request_policy:all_nodes response_policy:all_succeeded",
@@ -459,8 +437,6 @@ static const struct command script_commands[] = {
      .run = run_show,
      .arity = 3,
      .place = COMMAND_READ,
-     .level = LEVEL_OF_REDIS_8,
-     .script_level = LEVEL_OF_REDIS_8,
      .flags = COMMAND_NOSCRIPT | COMMAND_STALE,
      .categories = "scripting",
      .group = "scripting",

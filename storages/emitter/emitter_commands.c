@@ -1,13 +1,13 @@
 /* emitter_commands.c: SUBSCRIBE, PUBLISH and their kin. */
 
 #include "storages/core/cluster/shard_state.h"
-#include "storages/core/command/old_help.h"
 #include "storages/core/keyspace/changes.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/publish.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/work.h"
+#include "storages/core/old_logs/old_help.h"
 #include "storages/core/subscribers/emitter_internal.h"
 #include "storages/core/units/whole_unit.h"
 
@@ -356,7 +356,6 @@ static const struct command emitter_commands[] = {
      .arity = -2,
      .place = COMMAND_LOG,
      .effect = EFFECT_NONE,
-     .level = LEVEL_OF_MESSAGES,
      .flags = SUBSCRIBE_FLAGS,
      .keys = {.first = 1, .last = -1, .step = 1},
      .key_flags = "NOT_KEY",
@@ -371,7 +370,6 @@ static const struct command emitter_commands[] = {
      .arity = -1,
      .place = COMMAND_LOG,
      .effect = EFFECT_NONE,
-     .level = LEVEL_OF_MESSAGES,
      .flags = SUBSCRIBE_FLAGS | COMMAND_NEVER_GROWS,
      .keys = {.first = 1, .last = -1, .step = 1},
      .key_flags = "NOT_KEY",
@@ -386,7 +384,6 @@ static const struct command emitter_commands[] = {
      .arity = 3,
      .place = COMMAND_LOG,
      .effect = EFFECT_UNLESS_FAILED,
-     .level = LEVEL_OF_MESSAGES,
      .flags = COMMAND_PUBSUB | COMMAND_LOADING | COMMAND_STALE | COMMAND_FAST | COMMAND_NEVER_GROWS,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "NOT_KEY",
@@ -401,7 +398,6 @@ static const struct command emitter_commands[] = {
      .run = run_pubsub_shardchannels,
      .arity = -2,
      .place = COMMAND_READ,
-     .level = LEVEL_OF_MESSAGES,
      .flags = COMMAND_PUBSUB | COMMAND_LOADING | COMMAND_STALE,
      .group = "pubsub",
      .since = "7.0.0",
@@ -414,7 +410,6 @@ static const struct command emitter_commands[] = {
      .run = run_pubsub_shardnumsub,
      .arity = -2,
      .place = COMMAND_READ,
-     .level = LEVEL_OF_MESSAGES,
      .flags = COMMAND_PUBSUB | COMMAND_LOADING | COMMAND_STALE,
      .group = "pubsub",
      .since = "7.0.0",

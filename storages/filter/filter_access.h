@@ -11,8 +11,8 @@ enum { FILTER_LARGE_SIZE = 1 << 20 }; /* bytes */
 
 /* The fields that all rows have. `name` is the group in COMMAND DOCS. */
 #define FILTER_ROW(name, category)                                                                 \
-    .level = LEVEL_OF_MODULES, .module = MODULE_BLOOM, .group = (name), .categories = (category),  \
-    .since = "8.0.0", .prefetches_value = true
+    .module = MODULE_BLOOM, .group = (name), .categories = (category), .since = "8.0.0",           \
+    .prefetches_value = true
 #define FILTER_KEY .keys = {.first = 1, .last = 1, .step = 1}
 #define FILTER_READS                                                                               \
     .place = COMMAND_READ, .flags = COMMAND_READONLY | COMMAND_FAST, FILTER_KEY,                   \

@@ -10,10 +10,7 @@
 static rdb_step begin_reading;
 
 #define FILTER_FORM(name, encoding)                                                                \
-    {                                                                                              \
-        RDB_MODULE_2, .module = {name, encoding}, .is_ours = true, .level = LEVEL_OF_MODULES,      \
-                      .begin = begin_reading                                                       \
-    }
+    { RDB_MODULE_2, .module = {name, encoding}, .is_ours = true, .begin = begin_reading }
 static const struct rdb_form bloom_form = FILTER_FORM(BLOOM_TYPE_NAME, 4);
 static const struct rdb_form cuckoo_form = FILTER_FORM(CUCKOO_TYPE_NAME, 4);
 static const struct rdb_form count_min_form = FILTER_FORM(COUNT_MIN_TYPE_NAME, 0);

@@ -104,7 +104,6 @@ static const struct command commands[] = {
      .changes_catalog = edit_changes_catalog,
      .waits = true,
      .effect = EFFECT_NONE,
-     .level = LEVEL_OF_CONFIG_EDITS,
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_SKIP_SLOWLOG | COMMAND_SUBSTITUTE |
               COMMAND_IGNORES_PAUSE | COMMAND_NEVER_GROWS,
      .group = "server",

@@ -58,7 +58,6 @@ static const struct command commands[] = {
      .arity = -3,
      .place = COMMAND_LOG,
      .effect = EFFECT_NONE,
-     .level = LEVEL_OF_REPLICATION,
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_NO_MULTI | COMMAND_IGNORES_PAUSE |
               COMMAND_NEVER_GROWS,
      .group = "server",

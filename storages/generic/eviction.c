@@ -108,8 +108,7 @@ static const struct item *candidate_at(const struct storages *storages, unsigned
 }
 
 bool eviction_is_enabled(const struct storages *storages) {
-    return storages->settings.maxmemory_policy != EVICT_NOTHING &&
-           storages_level(storages) >= LEVEL_OF_EVICTION && !storages_is_read_only(storages);
+    return storages->settings.maxmemory_policy != EVICT_NOTHING && !storages_is_read_only(storages);
 }
 
 /* Only feeds and the keys of a moving slot are exempt. If there are many, they are about to leave.
@@ -386,7 +385,6 @@ static const struct command commands[] = {
      .arity = 3,
      .place = COMMAND_LOG,
      .effect = EFFECT_OWN,
-     .level = LEVEL_OF_EVICTION,
      .flags = COMMAND_WRITE | COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_NEVER_GROWS,
      .group = "server",
      .since = "7.0.0",

@@ -158,7 +158,6 @@ static const struct command commands[] = {
      .place = COMMAND_LOG,
      .effect = EFFECT_NONE,
      .writes_with = "create drop",
-     .level = LEVEL_OF_REPLICATION,
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_NEVER_GROWS,
      .group = "server",
      .since = "7.0.0",

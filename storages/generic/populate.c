@@ -154,7 +154,6 @@ static const struct command commands[] = {
      .place = COMMAND_LOG,
      .effect = EFFECT_NONE,
      .growth = GROWTH_UNPACKS,
-     .level = LEVEL_OF_POPULATE,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_ADMIN | COMMAND_NOSCRIPT,
      .categories = "= admin slow dangerous",
      .group = "server",

@@ -113,7 +113,7 @@ extern const struct command_family json_read_family, json_write_family, json_upd
 
 #define JSON_ROW(number, word, function, arguments_count)                                          \
     .id = (number), .name = "json." word, .run = (function), .arity = (arguments_count),           \
-    .level = LEVEL_OF_MODULES, .module = MODULE_JSON, .categories = "json", .group = "json"
+    .module = MODULE_JSON, .categories = "json", .group = "json"
 #define JSON_ONE_KEY .keys = {.first = 1, .last = 1, .step = 1}, .prefetches_value = true
 #define JSON_READS .place = COMMAND_READ, .flags = COMMAND_READONLY, .key_flags = "RO ACCESS"
 #define JSON_REMOVES                                                                               \

@@ -150,10 +150,9 @@ static enum rdb_progress read_cbor(struct rdb_loader *loader) {
 }
 
 static const struct rdb_form forms[] = {
-    {RDB_MODULE_2, .module = {"ReJSON-RL", 3}, .is_ours = true, .level = LEVEL_OF_MODULES,
-     .begin = read_text},
-    {RDB_MODULE_2, .module = {"ReJSON-RL", 2}, .level = LEVEL_OF_MODULES, .begin = read_text},
-    {RDB_MODULE_2, .module = {"ReJSON-RL", 4}, .level = LEVEL_OF_MODULES, .begin = read_cbor},
+    {RDB_MODULE_2, .module = {"ReJSON-RL", 3}, .is_ours = true, .begin = read_text},
+    {RDB_MODULE_2, .module = {"ReJSON-RL", 2}, .begin = read_text},
+    {RDB_MODULE_2, .module = {"ReJSON-RL", 4}, .begin = read_cbor},
 };
 
 /* --- writing ---------------------------------------------------------------------------------- */

@@ -306,8 +306,8 @@ static void run_hgetdel(struct command_call *call) {
 /* --- rows ------------------------------------------------------------------------------------- */
 
 #define FIELD_COMMAND                                                                              \
-    .level = LEVEL_OF_REDIS_8, .keys = {.first = 1, .last = 1, .step = 1}, .categories = "hash",   \
-    .group = "hash", .complexity = "O(N) for N fields"
+    .keys = {.first = 1, .last = 1, .step = 1}, .categories = "hash", .group = "hash",             \
+    .complexity = "O(N) for N fields"
 #define FIELD_CHANGE(more_flags)                                                                   \
     FIELD_COMMAND, .place = COMMAND_LOG, .effect = EFFECT_OWN,                                     \
                    .flags = COMMAND_WRITE | COMMAND_FAST | (more_flags)

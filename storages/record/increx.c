@@ -233,7 +233,6 @@ static const struct command commands[] = {
      .name = "increx",
      .run = run_increx,
      .arity = -2,
-     .level = LEVEL_OF_REDIS_8,
      .place = COMMAND_LOG,
      .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,

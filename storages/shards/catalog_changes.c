@@ -4,6 +4,7 @@
 #include "storages/core/cluster/shard_planted.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
+#include "storages/core/old_logs/first_levels.h"
 #include "storages/generic/edit_command.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/shards/catalog_content.h"
@@ -114,7 +115,7 @@ static bool read_command(struct wire *wire, struct command_call *call, struct bu
     const struct command *command = id < COMMAND_IDS ? command_by_id(call->registry, id) : NULL;
     call->command = command;
     return wire_is_complete(wire) && command != NULL && command->changes_catalog != NULL &&
-           command->level <= storages_level(call->storages) &&
+           level_has_command(storages_level(call->storages), command) &&
            command_arity_fits(command, call->count) &&
            command->changes_catalog(call->args, call->count);
 }

@@ -359,7 +359,6 @@ static const struct command commands[] = {
      .changes_catalog = shards_change_catalog,
      .waits = true,
      .effect = EFFECT_NONE,
-     .level = LEVEL_OF_SHARDS,
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_SUBSTITUTE | COMMAND_IGNORES_PAUSE |
               COMMAND_NEVER_GROWS,
      .group = "server",

@@ -132,8 +132,7 @@ void rdb_put_key(const struct storages *storages, struct rdb_output *output,
     const struct rdb_codec *codec = rdb_codec_of(storages, item_type_of(item));
     uint32_t size = rdb_packed_size(codec, item);
     /* An intset has its size in its own header. */
-    if (UNLIKELY(size > RDB_LONG) && codec->type != ITEM_SET &&
-        output->level >= LEVEL_OF_PACKED_SIZES)
+    if (UNLIKELY(size > RDB_LONG) && codec->type != ITEM_SET && output->is_snapshot)
         rdb_put_packed_size(output, size);
     if (UNLIKELY(item_stamp(item) != 0))
         rdb_put_aux_number(output, RDB_AUX_STAMP, item_stamp(item));

@@ -75,7 +75,7 @@ struct rdb_writer *rdb_writer_create(const struct storages *storages,
     writer->storages = storages;
     writer->output = rdb_output_create(options->compress);
     writer->output->offset_ms = storages->offset_ms;
-    writer->output->level = storages->level;
+    writer->output->is_snapshot = true;
     writer->head = rdb_head_create(storages, options);
     return writer;
 }

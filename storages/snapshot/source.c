@@ -6,6 +6,7 @@
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/waiters.h"
+#include "storages/core/old_logs/first_levels.h"
 #include "storages/core/rdb/rdb_dump.h"
 #include "storages/generic/enabled_modules.h"
 #include "storages/snapshot/live_load.h"
@@ -263,7 +264,7 @@ bool source_may_send(const struct command *command, uint32_t count, uint32_t lev
                                    strcmp(command->name, "spublish") == 0 ||
                                    strcmp(command->name, "pfcount") == 0;
     return is_replicated && command->place == COMMAND_LOG && command->run != NULL &&
-           command->level <= level && command_arity_fits(command, count);
+           level_has_command(level, command) && command_arity_fits(command, count);
 }
 
 static void include_named_database(const struct command_call *call, uint32_t at) {

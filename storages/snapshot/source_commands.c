@@ -174,7 +174,7 @@ static void run_handover(struct command_call *call) {
 /* --- rows ------------------------------------------------------------------------------------- */
 
 #define SOURCE_ROW                                                                                 \
-    .place = COMMAND_LOG, .effect = EFFECT_NONE, .level = LEVEL_OF_REPLICATION,                    \
+    .place = COMMAND_LOG, .effect = EFFECT_NONE,                                                   \
     .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_SUBSTITUTE | COMMAND_IGNORES_PAUSE |       \
              COMMAND_NEVER_GROWS,                                                                  \
     .group = "server", .since = "7.0.0", .complexity = "O(1)"

@@ -840,7 +840,7 @@ struct view *view_begin(struct storages *storages, const struct rdb_write_option
     view->output->records = true;
     view->output->out = &view->piece;
     view->output->offset_ms = storages->offset_ms;
-    view->output->level = storages->level;
+    view->output->is_snapshot = true;
     view->tail = rdb_tail(storages);
     view->named_key = view->packed.key = no_key;
     view->held = table_create(held_key, storages->hash_seed);

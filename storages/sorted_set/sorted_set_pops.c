@@ -267,7 +267,6 @@ static const struct command commands[] = {
      .arity = -3,
      .place = COMMAND_LOG,
      .effect = EFFECT_OWN,
-     .level = LEVEL_OF_WAITERS,
      .blocks_on = ITEM_SORTED_SET,
      .flags =
          COMMAND_WRITE | COMMAND_NOSCRIPT | COMMAND_FAST | COMMAND_BLOCKING | COMMAND_NEVER_GROWS,
@@ -285,7 +284,6 @@ static const struct command commands[] = {
      .arity = -3,
      .place = COMMAND_LOG,
      .effect = EFFECT_OWN,
-     .level = LEVEL_OF_WAITERS,
      .blocks_on = ITEM_SORTED_SET,
      .flags =
          COMMAND_WRITE | COMMAND_NOSCRIPT | COMMAND_FAST | COMMAND_BLOCKING | COMMAND_NEVER_GROWS,
@@ -303,7 +301,6 @@ static const struct command commands[] = {
      .arity = -5,
      .place = COMMAND_LOG,
      .effect = EFFECT_OWN,
-     .level = LEVEL_OF_WAITERS,
      .blocks_on = ITEM_SORTED_SET,
      .flags = COMMAND_WRITE | COMMAND_BLOCKING | COMMAND_MOVABLEKEYS | COMMAND_NEVER_GROWS,
      .keys = {.first = 0, .last = 0, .step = 0, .numkeys_at = 2},

@@ -71,8 +71,7 @@ static bool is_empty(const void *value) {
 }
 
 static const struct rdb_form forms[] = {
-    {RDB_MODULE_2, .module = {"trietype0", 1}, .is_ours = true, .level = LEVEL_OF_SUGGESTIONS,
-     .begin = read_count},
+    {RDB_MODULE_2, .module = {"trietype0", 1}, .is_ours = true, .begin = read_count},
 };
 
 /* --- writing ---------------------------------------------------------------------------------- */

@@ -163,8 +163,8 @@ static void run_suglen(struct command_call *call) {
 }
 
 #define SUGGESTION_ROW                                                                             \
-    .level = LEVEL_OF_SUGGESTIONS, .module = MODULE_SEARCH, .group = "suggestion",                 \
-    .since = "1.0.0", .keys = {.first = 1, .last = 1, .step = 1}
+    .module = MODULE_SEARCH, .group = "suggestion", .since = "1.0.0",                              \
+    .keys = {.first = 1, .last = 1, .step = 1}
 
 /* clang-format off */
 static const struct command commands[] = {

@@ -22,8 +22,7 @@ enum { EXTRA_CENTROIDS = 2048 };
 
 static rdb_step begin_reading;
 static const struct rdb_form form = {RDB_MODULE_2, .module = {T_DIGEST_TYPE_NAME, 0},
-                                     .is_ours = true, .level = LEVEL_OF_SKETCHES,
-                                     .begin = begin_reading};
+                                     .is_ours = true, .begin = begin_reading};
 
 static uint64_t bits_of(double number) {
     return load_u64(&number);

@@ -417,8 +417,8 @@ static void run_info(struct command_call *call) {
 /* --- rows ------------------------------------------------------------------------------------- */
 
 #define ROW                                                                                        \
-    .level = LEVEL_OF_SKETCHES, .module = MODULE_BLOOM, .group = "tdigest",                        \
-    .categories = "tdigest", .since = "8.0.0", .prefetches_value = true
+    .module = MODULE_BLOOM, .group = "tdigest", .categories = "tdigest", .since = "8.0.0",         \
+    .prefetches_value = true
 #define ONE_KEY .keys = {.first = 1, .last = 1, .step = 1}
 #define WRITES(more)                                                                               \
     .place = COMMAND_LOG, .effect = EFFECT_AS_GIVEN, .flags = COMMAND_WRITE | (more)

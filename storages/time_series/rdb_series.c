@@ -21,10 +21,9 @@ enum { ENCODING_WITHOUT_HAS_SAMPLES = 8 };
 static rdb_step begin_reading;
 
 static const struct rdb_form forms[] = {
-    {RDB_MODULE_2, .module = {SERIES_TYPE_NAME, 9}, .is_ours = true, .level = LEVEL_OF_TIME_SERIES,
-     .begin = begin_reading},
+    {RDB_MODULE_2, .module = {SERIES_TYPE_NAME, 9}, .is_ours = true, .begin = begin_reading},
     {RDB_MODULE_2, .module = {SERIES_TYPE_NAME, ENCODING_WITHOUT_HAS_SAMPLES},
-     .level = LEVEL_OF_TIME_SERIES, .begin = begin_reading},
+     .begin = begin_reading},
 };
 
 /* --- writing ---------------------------------------------------------------------------------- */

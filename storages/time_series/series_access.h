@@ -9,8 +9,8 @@
 /* What the rows of the commands have in common. */
 #define SERIES_ROW(number, command_name, function, arguments_count, version)                       \
     .id = (number), .name = (command_name), .run = (function), .arity = (arguments_count),         \
-    .since = (version), .level = LEVEL_OF_TIME_SERIES, .module = MODULE_TIME_SERIES,               \
-    .group = "timeseries", .categories = "timeseries"
+    .since = (version), .module = MODULE_TIME_SERIES, .group = "timeseries",                       \
+    .categories = "timeseries"
 #define SERIES_KEY .keys = {.first = 1, .last = 1, .step = 1}, .prefetches_value = true
 
 /* These reply with the error, and return false. */

@@ -16,7 +16,7 @@ enum { RECORD_SIZE = 24, RECORD_FINGERPRINT = 0, RECORD_NAME_SIZE = 4, RECORD_CO
 
 static rdb_step begin_reading;
 static const struct rdb_form form = {RDB_MODULE_2, .module = {TOP_K_TYPE_NAME, 0}, .is_ours = true,
-                                     .level = LEVEL_OF_SKETCHES, .begin = begin_reading};
+                                     .begin = begin_reading};
 
 /* --- writing ---------------------------------------------------------------------------------- */
 

@@ -225,8 +225,8 @@ static void run_info(struct command_call *call) {
 /* --- rows ------------------------------------------------------------------------------------- */
 
 #define TOP_K_ROW                                                                                  \
-    .level = LEVEL_OF_SKETCHES, .module = MODULE_BLOOM, .group = "topk", .categories = "topk",     \
-    .since = "8.0.0", .prefetches_value = true
+    .module = MODULE_BLOOM, .group = "topk", .categories = "topk", .since = "8.0.0",               \
+    .prefetches_value = true
 #define ADDS                                                                                       \
     .place = COMMAND_LOG, .effect = EFFECT_AS_GIVEN,                                               \
     .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_ADDS_ARGUMENTS, FILTER_KEY,                 \

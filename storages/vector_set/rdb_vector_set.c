@@ -196,10 +196,8 @@ static bool is_empty(const void *value) {
 }
 
 static const struct rdb_form forms[] = {
-    {RDB_MODULE_2, .module = {"hamokvset", 0}, .is_ours = true, .level = LEVEL_OF_VECTOR_SETS,
-     .begin = begin},
-    [VECTOR_SET_FORM_OF_REDIS] = {RDB_MODULE_2, .module = {"vectorset", 0},
-                                  .level = LEVEL_OF_VECTOR_SETS, .begin = begin},
+    {RDB_MODULE_2, .module = {"hamokvset", 0}, .is_ours = true, .begin = begin},
+    [VECTOR_SET_FORM_OF_REDIS] = {RDB_MODULE_2, .module = {"vectorset", 0}, .begin = begin},
 };
 
 /* --- writing ---------------------------------------------------------------------------------- */

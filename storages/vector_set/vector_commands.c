@@ -507,8 +507,7 @@ static void run_vrange(struct command_call *call) {
 /* --- rows ------------------------------------------------------------------------------------- */
 
 #define VECTOR_ROW                                                                                 \
-    .level = LEVEL_OF_VECTOR_SETS, .module = MODULE_VECTOR_SETS, .group = "vectorset",             \
-    .keys = {.first = 1, .last = 1, .step = 1}
+    .module = MODULE_VECTOR_SETS, .group = "vectorset", .keys = {.first = 1, .last = 1, .step = 1}
 #define WRITE_ROW VECTOR_ROW, .place = COMMAND_LOG, .effect = EFFECT_AS_GIVEN
 #define READ_ROW VECTOR_ROW, .place = COMMAND_READ
 #define VECTOR_ARGUMENTS "s:fp32=FP32 b:values=VALUES(i:dimension d:value*)"

@@ -61,7 +61,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (registry == NULL) {
         registry = command_registry_create();
         storages_register(registry);
-        rights = rights_create(registry, LEVEL_NEWEST);
+        rights = rights_create(registry);
     }
     struct user_rules by = {.rights = rights, .all_channels = size % 2 == 1};
     struct bytes rest = bytes_of(data, size), lines[WORDS_MAX];

@@ -146,16 +146,6 @@ bool replica_check_level(struct replica *replica);
 bool replica_awaits_level(const struct replica *replica, const struct session *session,
                           const struct request *request);
 const char *replica_refuse_above_level(struct replica *replica, const struct request *request);
-/* The most arguments, the name included, that a command may have below LEVEL_OF_PARITY. */
-enum { ARGS_MAX_BEFORE_PARITY = 1024 * 1024 };
-
-/* The feature level that a request needs. */
-static inline uint32_t request_level(const struct request *request) {
-    uint32_t level = request->command->level;
-    if (command_arity_is_newer(request->command, request->count)) return LEVEL_OF_REDIS_8;
-    bool is_long = UNLIKELY(request->count > ARGS_MAX_BEFORE_PARITY);
-    return is_long && level < LEVEL_OF_PARITY ? LEVEL_OF_PARITY : level;
-}
 
 /* --- read_index.c ----------------------------------------------------------------------------- */
 /* Whether no other node can lead now: this one is the only voter, or may use a lease and has one.

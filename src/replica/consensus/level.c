@@ -95,36 +95,25 @@ bool replica_level_may_rise(const struct replica *replica) {
 
 bool replica_awaits_level(const struct replica *replica, const struct session *session,
                           const struct request *request) {
-    uint32_t level = request_level(request);
+    uint32_t level = request->command->level;
     CHECK(replica->state == REPLICA_RUNNING && level > storages_level(replica->storages));
     return !replica_is_overdue(replica, session->last_active_us) &&
            find_obstacle(replica, level, true) == NULL;
 }
 
-/* The error of the nodes that do not know the command's newer arguments. */
-static const char *refuse_arity(struct replica *replica, const struct command *command) {
-    snprintf(replica->refusal_text, sizeof(replica->refusal_text),
-             "ERR wrong number of arguments for '%s' command", command->name);
-    return replica->refusal_text;
-}
-
 const char *replica_refuse_above_level(struct replica *replica, const struct request *request) {
-    if (command_arity_is_newer(request->command, request->count))
-        return refuse_arity(replica, request->command);
-    const struct member *older = find_obstacle(replica, request_level(request), true);
-    const struct member *silent = find_obstacle(replica, request_level(request), false);
-    const char *form = request->count > ARGS_MAX_BEFORE_PARITY ? " with so many arguments" : "";
+    const struct member *older = find_obstacle(replica, request->command->level, true);
+    const struct member *silent = find_obstacle(replica, request->command->level, false);
     const struct member *member = older != NULL ? older : silent;
     char *text = replica->refusal_text;
     if (member == NULL)
         return "CLUSTERDOWN no leader has agreed yet that all nodes know this command: not "
                "executed";
     snprintf(text, sizeof(replica->refusal_text),
-             older != NULL
-                 ? "ERR '%s'%s is not known to all nodes: node %u (%s:%u) runs an older "
-                   "version; upgrade it first"
-                 : "ERR '%s'%s may not be known to all nodes: node %u (%s:%u) has not been "
-                   "heard of since this node's start",
-             request->command->name, form, member->id, member->host, member->port);
+             older != NULL ? "ERR '%s' is not known to all nodes: node %u (%s:%u) runs an older "
+                             "version; upgrade it first"
+                           : "ERR '%s' may not be known to all nodes: node %u (%s:%u) has not been "
+                             "heard of since this node's start",
+             request->command->name, member->id, member->host, member->port);
     return text;
 }

@@ -7,6 +7,7 @@
 #include "storages/core/acl/users.h"
 #include "storages/core/cluster/slot_rules.h"
 #include "storages/core/cluster/split_commands.h"
+#include "storages/core/old_logs/first_levels.h"
 #include "storages/shards/cluster_flush.h"
 
 /* No account has this number, so all its commands are refused. */
@@ -40,7 +41,7 @@ bool unit_record_is_remote(const struct command_registry *registry,
 
 /* Search indexes are each node's own, and a group with other shards has none. */
 static bool is_supported(const struct replica *replica, const struct command *command) {
-    return command == NULL || (command->level <= storages_level(replica->storages) &&
+    return command == NULL || (level_has_command(storages_level(replica->storages), command) &&
                                (command->flags & COMMAND_READS_INDEX) == 0);
 }
 

@@ -37,11 +37,12 @@ static size_t query_limit(const struct replica *replica, const struct session *s
 }
 
 /* The parser needs more memory for an empty argument than the client sends for it, so that memory
- * counts too. The arguments that every release has admitted stay free. */
+ * counts too. */
 static size_t argument_bytes(const struct session *session) {
+    enum { FREE_ARGUMENTS = 1024 * 1024 };
     const struct request_parser *parser = &session->parser;
-    if (LIKELY(parser->count <= ARGS_MAX_BEFORE_PARITY) || !request_is_partial(parser)) return 0;
-    return (parser->count - ARGS_MAX_BEFORE_PARITY) * sizeof(*parser->args);
+    if (LIKELY(parser->count <= FREE_ARGUMENTS) || !request_is_partial(parser)) return 0;
+    return (parser->count - FREE_ARGUMENTS) * sizeof(*parser->args);
 }
 
 bool session_is_over_limit(const struct replica *replica, const struct session *session) {

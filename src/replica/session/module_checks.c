@@ -6,7 +6,6 @@
 
 #include "storages/core/command/module_table.h"
 #include "storages/generic/enabled_modules.h"
-#include "storages/search/query/definition_commands.h"
 
 /* With raft-read-mode local, a node never catches up first. */
 static bool may_refuse(struct replica *replica, const struct session *session,
@@ -33,14 +32,6 @@ struct verdict check_module(struct replica *replica, struct session *session,
         return verdict_wait(REASON_STALE_STATE);
     return verdict_refuse(REASON_UNAVAILABLE, "CLUSTERDOWN no leader has confirmed whether this "
                                               "command's module is on: not executed");
-}
-
-struct verdict check_module_request(struct replica *replica, struct session *session,
-                                    const struct request *request) {
-    if (definition_deletes_skipped_keys(replica->storages, request->command, request->args,
-                                        request->count))
-        return verdict_refuse(REASON_FEATURE_LEVEL, REPLY_UNKNOWN_SKIPPED_KEYS);
-    return check_module(replica, session, request->command);
 }
 
 struct verdict prefer_unknown_command(struct replica *replica, struct session *session,

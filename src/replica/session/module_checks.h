@@ -7,19 +7,13 @@
 struct verdict check_module(struct replica *replica, struct session *session,
                             const struct command *command);
 
-/* Also refuses a request that would lose data at the cluster's feature level. */
-struct verdict check_module_request(struct replica *replica, struct session *session,
-                                    const struct request *request);
-
-/* Every command of a module needs LEVEL_OF_MODULES, so other commands pay no further branch. */
 static inline struct verdict check_module_and_level(struct replica *replica,
                                                     struct session *session,
                                                     const struct request *request) {
-    uint32_t level = request_level(request);
-    if (LIKELY(level == 0)) return verdict_run();
-    struct verdict verdict = request->command->module == 0
-                                 ? verdict_run()
-                                 : check_module_request(replica, session, request);
+    const struct command *command = request->command;
+    if (LIKELY((command->module | command->level) == 0)) return verdict_run();
+    struct verdict verdict =
+        command->module == 0 ? verdict_run() : check_module(replica, session, command);
     return verdict.kind == VERDICT_RUN ? check_feature_level(replica, session, request) : verdict;
 }
 

@@ -531,7 +531,6 @@ static const struct command multi_commands[] = {
      .run = session_run_watch,
      .arity = -2,
      .place = COMMAND_READ,
-     .level = LEVEL_OF_TOUCHES,
      .flags = MULTI_FLAGS | COMMAND_NO_MULTI,
      .keys = {.first = 1, .last = -1, .step = 1},
      .key_flags = "RO",

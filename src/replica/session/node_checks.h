@@ -34,6 +34,6 @@ struct verdict check_newer_request(struct replica *replica, const struct session
 static inline struct verdict check_feature_level(struct replica *replica,
                                                  const struct session *session,
                                                  const struct request *request) {
-    if (LIKELY(request_level(request) <= storages_level(replica->storages))) return verdict_run();
+    if (LIKELY(request->command->level <= storages_level(replica->storages))) return verdict_run();
     return check_newer_request(replica, session, request);
 }

@@ -50,8 +50,6 @@ static enum read_odds odds_of(struct replica *replica, const struct session *ses
         return READS_UNLIKELY;
     struct command_trial trial = trial_of(replica, request);
     enum read_odds odds = request->command->likely_reads(&trial);
-    if (UNLIKELY(odds == READS_UNSEEN))
-        odds = could_be_refused(replica, session, request->command) ? READS_ALWAYS : READS_UNLIKELY;
     if (odds == READS_ALWAYS) return session->is_out_of_memory ? READS_UNLIKELY : odds;
     return odds == READS_UNLIKELY || could_be_refused(replica, session, request->command)
                ? READS_UNLIKELY

@@ -268,7 +268,7 @@ static bool load(const struct server *server, struct bytes name, const struct ri
 static bool is_free(const struct server *server, struct bytes name, const char *digest,
                     uint32_t *number) {
     if (server->access->admits_nobody) return false;
-    struct rights *rights = rights_create(server->registry, LEVEL_NEWEST);
+    struct rights *rights = rights_create(server->registry);
     struct user user;
     bool is_in = load(server, name, rights, &user, number);
     if (is_in) {

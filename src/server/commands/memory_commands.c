@@ -133,8 +133,7 @@ static void run_module_help(struct command_call *call) {
 /* --- rows ---------------------------------------------------------------------------------------
  */
 
-#define MEMORY_ROW                                                                                 \
-    .arity = 2, .place = COMMAND_LOCAL, .script_level = 5, .group = "server", .since = "4.0.0"
+#define MEMORY_ROW .arity = 2, .place = COMMAND_LOCAL, .group = "server", .since = "4.0.0"
 
 static const struct command memory_commands[] = {
     {.id = 860,
@@ -174,7 +173,6 @@ static const struct command memory_commands[] = {
      .run = command_run_container,
      .arity = -2,
      .place = COMMAND_LOCAL,
-     .script_level = 5,
      .group = "server",
      .since = "4.0.0",
      .complexity = "That of the subcommand",
@@ -185,7 +183,6 @@ static const struct command memory_commands[] = {
      .run = run_module_list,
      .arity = 2,
      .place = COMMAND_LOCAL,
-     .script_level = 5,
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT,
      .tips = "nondeterministic_output_order",
      .group = "server",
@@ -198,7 +195,6 @@ static const struct command memory_commands[] = {
      .run = run_module_help,
      .arity = 2,
      .place = COMMAND_LOCAL,
-     .script_level = 5,
      .flags = COMMAND_LOADING | COMMAND_STALE,
      .group = "server",
      .since = "5.0.0",

@@ -99,7 +99,6 @@ static const struct command commands[] = {
      .run = run_migrate,
      .arity = -6,
      .place = COMMAND_LOCAL,
-     .script_level = 5,
      .waits = true,
      .flags = COMMAND_WRITE | COMMAND_MOVABLEKEYS,
      .keys = {.first = 3,

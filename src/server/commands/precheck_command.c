@@ -124,7 +124,6 @@ static const struct command commands[] = {
      .run = run_precheck,
      .arity = 2,
      COMMANDS_RAFT_ROW,
-     .level = LEVEL_OF_WHOLE_DATABASES,
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT,
      .tips = "nondeterministic_output",
      .complexity = "O(N) where N is the number of findings, feeds and indexes",

@@ -927,7 +927,6 @@ static const struct command raft_commands[] = {
      .arity = -3,
      COMMANDS_RAFT_ROW,
      .waits = true,
-     .level = LEVEL_OF_RESTORE,
      .flags = RAFT_WAITS | COMMAND_SKIP_SLOWLOG, /* which would show parts of the file */
      .complexity = "O(N) for the N bytes of the file",
      .summary = "Replace all data with that of an RDB file",

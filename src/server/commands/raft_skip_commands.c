@@ -89,7 +89,7 @@ static void run_retry(struct command_call *call) {
 /* They have no `level`: the entry that raises the level may come after the one that crashes. */
 #define DECISION_ROW                                                                               \
     COMMANDS_RAFT_ROW,                                                                             \
-        .waits = true, .script_level = LEVEL_OF_SKIPS,                                             \
+        .waits = true,                                                                             \
         .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_NO_MULTI | COMMAND_IGNORES_PAUSE,      \
         .complexity = "O(1)"
 
@@ -117,7 +117,6 @@ static const struct command commands[] = {
      .arity = 2,
      .place = COMMAND_LOG,
      .effect = EFFECT_NONE,
-     .level = LEVEL_OF_SKIPS,
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_NEVER_GROWS,
      .group = "server",
      .since = "7.0.0",

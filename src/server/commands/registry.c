@@ -57,7 +57,7 @@ void registry_fill(struct command_registry *registry) {
 
 /* A command of Redis that there is none of here may have any name. */
 static bool is_foreign(const struct command_registry *registry, struct bytes name) {
-    struct rights *rights = rights_create(registry, LEVEL_NEWEST);
+    struct rights *rights = rights_create(registry);
     bool is_known = command_find(registry, name) == NULL && rights_find(rights, name) != 0;
     rights_destroy(rights);
     return is_known;

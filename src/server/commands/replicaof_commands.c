@@ -137,7 +137,6 @@ static void run_replicaof(struct command_call *call) {
 
 #define REPLICAOF_ROW                                                                              \
     .run = run_replicaof, .arity = -3, .place = COMMAND_SESSION, .waits = true,                    \
-    .level = LEVEL_OF_REPLICATION,                                                                 \
     .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_STALE | COMMAND_NO_ASYNC_LOADING,          \
     .group = "server", .complexity = "O(1)",                                                       \
     .summary = "Make the cluster follow a Redis, or accept writes again",                          \

@@ -175,7 +175,6 @@ static const struct command save_commands[] = {
      .run = run_bgrewriteaof,
      .arity = 1,
      .place = COMMAND_LOCAL,
-     .script_level = 5,
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_NO_ASYNC_LOADING | COMMAND_FOLLOWS_WRITES,
      .group = "server",
      .since = "1.0.0",

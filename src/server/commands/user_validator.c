@@ -17,7 +17,7 @@ static void know_commands(struct known_commands *known) {
     if (known->registry != NULL) return;
     known->registry = command_registry_create();
     registry_fill(known->registry);
-    known->rights = rights_create(known->registry, LEVEL_NEWEST);
+    known->rights = rights_create(known->registry);
 }
 
 static bool check_user(void *context, const struct config_words *words, struct buffer *error) {

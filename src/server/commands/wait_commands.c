@@ -176,7 +176,6 @@ static const struct command commands[] = {
      .arity = 4,
      .place = COMMAND_LOCAL,
      .waits = true,
-     .script_level = LEVEL_OF_REDIS_8,
      .flags = COMMAND_BLOCKING,
      .categories = "connection",
      .tips = "request_policy:all_shards response_policy:agg_min",

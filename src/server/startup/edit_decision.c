@@ -320,7 +320,7 @@ void edit_record_default_line(struct startup *startup) {
     startup->record.default_passwords = 0;
     startup->record.default_is_off = false;
     if (line == NULL) return;
-    struct rights *rights = rights_create(startup->registry, LEVEL_NEWEST);
+    struct rights *rights = rights_create(startup->registry);
     struct user user = read_passwords(*line, rights);
     startup->record.default_passwords = user_hash_passwords(&user);
     startup->record.default_is_off = !has_flag(&user, USER_ON);

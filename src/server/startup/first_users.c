@@ -19,7 +19,7 @@ static bool names_users(const struct configured *files) {
 
 static bool lets_everybody_in(const struct startup *startup, struct bytes line) {
     const uint32_t open = USER_ON | USER_NEEDS_NO_PASSWORD;
-    struct rights *rights = rights_create(startup->registry, LEVEL_NEWEST);
+    struct rights *rights = rights_create(startup->registry);
     struct user_rules by = {rights, startup->files.all_channels};
     struct buffer complaint = {0};
     struct user user;

@@ -380,7 +380,9 @@ static bool waits_for_claim(const struct startup *startup, const struct startup_
 static bool waits_for_bootstrap(const struct startup *startup, const struct startup_facts *facts,
                                 const struct command *command) {
     const struct startup_status *status = &startup->status;
-    bool changes_users = command->level == LEVEL_OF_USERS && strncmp(command->name, "acl|", 4) == 0;
+    bool changes_users = strcmp(command->name, "acl|setuser") == 0 ||
+                         strcmp(command->name, "acl|deluser") == 0 ||
+                         strcmp(command->name, "acl|load") == 0;
     bool is_new = startup->directory.is_new || status->plan != NULL;
     return (changes_users && are_users_due(startup, facts->storages)) ||
            (status->awaits_source && (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0) ||

@@ -110,21 +110,11 @@ static enum command_databases databases_of(const struct command_rights *row,
 /* --- the array ----------------------------------------------------------------------------------
  */
 
-/* Below LEVEL_OF_SEARCH_RIGHTS, the flags of a search command implied its categories. */
-static const struct command *with_categories_of_level(const struct command *command, uint32_t level,
-                                                      struct command *copy) {
-    if (command->module != MODULE_SEARCH || level >= LEVEL_OF_SEARCH_RIGHTS) return command;
-    *copy = *command;
-    copy->categories = command_has_category(command, "dangerous") ? "search dangerous" : "search";
-    return copy;
-}
-
 static void note_row(struct rights *rights, const struct command *command) {
-    struct command copy;
-    command = with_categories_of_level(command, rights->level, &copy);
     const char *categories[COMMAND_CATEGORIES_MAX], *names[COMMAND_CATEGORIES_MAX];
     struct command_rights *row = &rights->of[command->id];
     row->name = command->name;
+    row->level = command->level;
     /* Both lists point to the same names, in the same order. */
     uint32_t count = command_categories(command, categories), all = command_category_names(names);
     for (uint32_t i = 0, found = 0; i < all && found < count; i++) {
@@ -255,15 +245,16 @@ static void note_implied_rights(struct rights *rights) {
     }
 }
 
-struct rights *rights_create(const struct command_registry *registry, uint32_t level) {
+struct rights *rights_create_at(const struct command_registry *registry, uint32_t level,
+                                void (*restore_row)(struct command *row, uint32_t level)) {
     struct rights *rights = memory_allocate_zeroed(sizeof(*rights));
     rights->registry = registry;
     rights->level = level;
     for (uint32_t i = 0; i < command_registry_count(registry); i++) {
-        const struct command *command = command_registry_at(registry, i);
+        struct command row = *command_registry_at(registry, i);
+        if (restore_row != NULL) restore_row(&row, level);
         /* A rule must not name a command that an older member does not know. */
-        bool is_new = command->script_level > LEVEL_OF_USERS && command->script_level > level;
-        if (command->level <= level && !is_new) note_row(rights, command);
+        if (row.level <= level) note_row(rights, &row);
     }
     for (uint32_t i = 0; i < foreign_command_count(level); i++) {
         const struct foreign_command *foreign = foreign_command_at(i);
@@ -280,6 +271,10 @@ struct rights *rights_create(const struct command_registry *registry, uint32_t l
     if (level >= LEVEL_OF_INDIRECT_ACCESS) note_indirect_access(rights);
     if (level >= LEVEL_OF_IMPLIED_RIGHTS) note_implied_rights(rights);
     return rights;
+}
+
+struct rights *rights_create(const struct command_registry *registry) {
+    return rights_create_at(registry, LEVEL_NEWEST, NULL);
 }
 
 void rights_destroy(struct rights *rights) {
@@ -301,7 +296,7 @@ uint16_t rights_number(const struct rights *rights, const struct command *comman
                        const struct bytes *args, uint32_t count) {
     const struct command_rights *row = &rights->of[command->id];
     if (UNLIKELY(row->counts_as != 0)) return row->counts_as;
-    /* Below its script_level, rules know a command by its number among the foreign ones. */
+    /* Below its level, rules know a command by its number among the foreign ones. */
     if (UNLIKELY(row->name == NULL)) {
         uint16_t foreign = rights_find(rights, bytes_of_text(command->name));
         if (foreign != 0) return foreign;

@@ -65,6 +65,7 @@ struct command_rights {
     uint32_t categories; /* a bit for each, in the order of command_category_names() */
     uint16_t container;  /* its number; 0: it has none */
     uint16_t counts_as;  /* who may run that one may run this; 0: itself */
+    uint8_t level;       /* the first that has the command */
     bool has_keys;
     /* What is done to the first key, to others, to those that stand behind a word. */
     uint8_t first_key, other_keys, searched_keys;
@@ -101,7 +102,12 @@ struct rights {
     struct command_set with_equivalents;                    /* see struct implied_rights */
 };
 
-struct rights *rights_create(const struct command_registry *registry, uint32_t level);
+/* For the newest feature level. */
+struct rights *rights_create(const struct command_registry *registry);
+/* For old_rights_create(). `restore_row` turns a copy of each row into what it was at that level.
+ */
+struct rights *rights_create_at(const struct command_registry *registry, uint32_t level,
+                                void (*restore_row)(struct command *row, uint32_t level));
 void rights_destroy(struct rights *rights);
 
 /* The number of the command, "get" or "config|set", in any case; 0: there is none. */

@@ -141,8 +141,8 @@ static uint8_t module_of_rule(const struct rights *rights, struct bytes rule) {
     }
     /* The commands of the first modules could not be named before they existed. */
     const struct command *command = command_find(rights->registry, bytes_slice(rule, 1, SIZE_MAX));
-    if (command == NULL || command->level > rights->level) return 0;
-    return command->level > LEVEL_OF_MODULES ? command->module : 0;
+    return command != NULL && rights->of[command->id].level > LEVEL_OF_MODULES ? command->module
+                                                                               : 0;
 }
 
 static bool names_module(const struct rights *rights, struct bytes text) {

@@ -113,8 +113,7 @@ bool storages_add_users(struct storages *storages, const struct user_rules *by,
  * that exist already keep their numbers. */
 void storages_replace_users(struct storages *storages, const struct bytes *pairs, uint32_t count);
 
-/* For users that were stored at this level, below LEVEL_OF_SEARCH_RIGHTS: adds a rule for each
- * search command that its new categories would give to a user, or take away. */
+/* See old_logs/old_rights.h. */
 void storages_keep_search_rights(struct storages *storages, const struct command_registry *registry,
                                  uint32_t level);
 

@@ -220,7 +220,6 @@ enum read_odds {
     READS_UNLIKELY,
     READS_NOW,    /* on this state, or in its latest runs */
     READS_ALWAYS, /* a script that has never written */
-    READS_UNSEEN, /* likewise, but the log should see it once, to keep it in the script cache */
 };
 
 typedef void command_function(struct command_call *call);
@@ -306,11 +305,8 @@ struct command {
      * and where it may stand, "STORE@6 OW UPDATE"; one of keys that can't be told with "?". */
     const char *key_flags;
     const char *key_notes; /* on the key specs, separated by ';' too; or NULL */
-    /* Its first level (storages.h): below it some member may not know the command. 0: all know. */
+    /* For a command that the last release lacks: its feature level (levels.h). Otherwise 0. */
     uint8_t level;
-    /* Of a command that scripts may not call, and that came after 93116a8: below this level they
-     * are told that there is none, as by older nodes. */
-    uint8_t script_level;
     /* ACL categories beyond those implied by flags: "string", "keyspace" … separated by spaces.
      * With the word "=", nothing is implied. */
     const char *categories;

@@ -18,7 +18,6 @@
 #include "base/glob.h"
 #include "base/number.h"
 #include "storages/core/command/comparison.h"
-#include "storages/core/command/levels.h"
 #include "storages/core/command/module_table.h"
 
 /* --- names ------------------------------------------------------------------------------------ */
@@ -613,8 +612,8 @@ static void reply_docs(struct command_call *call, const struct command *command)
     if (command->arguments != NULL) {
         const char *text = command->arguments;
         reply_bulk_text(reply, "arguments");
-        reply_arguments(reply, &text,
-                        command->level >= LEVEL_OF_REDIS_8 || call->replies_as_redis_8);
+        bool is_newer = command->module != 0 || strncmp(command->since, "7.0.", 4) > 0;
+        reply_arguments(reply, &text, is_newer || call->replies_as_redis_8);
         CHECK(*text == 0);
         pairs++;
     }

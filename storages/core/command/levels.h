@@ -3,7 +3,7 @@
 
 /* What entries, commands and effects may be, as a number in the log: the version of the peer
  * protocol that all members speak. It rises, never falls. Each feature gets a constant here, and
- * each level a row in docs/internals/versioning.md. */
+ * each level a row in old_logs/README.md. Never delete a check of a level from the apply. */
 enum storages_level {
     LEVEL_RELEASED = 3,    /* of the first release, and of each log that says none */
     LEVEL_OF_DATES = 4,    /* log time is elapsed time; dates follow wall time */

@@ -3,7 +3,6 @@ storages_sources += files(
   'command_docs.c',
   'exec_condition.c',
   'module_table.c',
-  'old_help.c',
   'sample.c',
   'wait_arguments.c',
 )

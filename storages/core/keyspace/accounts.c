@@ -7,6 +7,7 @@
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
+#include "storages/core/old_logs/old_rights.h"
 
 /* --- what follows from the rules ----------------------------------------------------------------
  */
@@ -22,7 +23,7 @@ const struct rights *storages_rights(struct storages *storages,
         return users->rights;
     /* A new level knows more commands: all is found out anew. */
     rights_destroy(users->rights);
-    users->rights = rights_create(registry, storages->level);
+    users->rights = old_rights_create(registry, storages->level);
     for (uint32_t i = 0; i < users_count(users); i++)
         user_clear(&((struct account *)table_at(users->by_name, i))->rules);
     return users->rights;
@@ -353,55 +354,7 @@ bool storages_has_users(const struct storages *storages, const struct user_rules
     return is_same && named == others;
 }
 
-/* --- the upgrade to LEVEL_OF_SEARCH_RIGHTS ---------------------------------------------------- */
-
-/* A subcommand, such as FT.CURSOR READ, follows its container's number. */
-static bool is_search_command(const struct rights *rights, uint16_t number) {
-    const struct command_rights *row = &rights->of[number];
-    uint16_t id = row->container != 0 ? row->container : number;
-    return row->name != NULL && row->counts_as == 0 && id < COMMAND_IDS &&
-           command_by_id(rights->registry, id)->module == MODULE_SEARCH;
-}
-
-/* Returns whether it has added a rule. A list of rules that is full stays as it is. */
-static bool keep_rules(struct command_rules *rules, const struct rights *rights,
-                       const struct command_rules *before, const struct rights *old) {
-    bool has_added = false;
-    for (uint16_t number = 1; number < (uint16_t)RIGHTS_NUMBERS; number++) {
-        if (!is_search_command(old, number)) continue;
-        const char *name = old->of[number].name;
-        bool allows = command_rules_have(before, number);
-        if (allows == command_rules_have(rules, rights_find(rights, bytes_of_text(name)))) continue;
-        struct buffer rule = {0};
-        buffer_append_format(&rule, "%c%s", allows ? '+' : '-', name);
-        has_added |= command_rules_add(rules, rights, buffer_bytes(&rule)) == RULE_IS_GOOD;
-        buffer_clear(&rule);
-    }
-    return has_added;
-}
-
 void storages_keep_search_rights(struct storages *storages, const struct command_registry *registry,
                                  uint32_t level) {
-    if (level < LEVEL_OF_SEARCH || level >= LEVEL_OF_SEARCH_RIGHTS) return;
-    struct rights *old = rights_create(registry, level);
-    struct rights *rights = rights_create(registry, LEVEL_OF_SEARCH_RIGHTS);
-    for (uint32_t i = 0; i < users_count(&storages->users); i++) {
-        struct account *account = table_at(storages->users.by_name, i);
-        struct user before = {0}, user = {0};
-        bool has_added = false;
-        if (user_load(&before, old, buffer_bytes(&account->text)) &&
-            user_load(&user, rights, buffer_bytes(&account->text)))
-            for (uint32_t k = 0; k < user.selector_count; k++)
-                has_added |= keep_rules(&user.selectors[k].commands, rights,
-                                        &before.selectors[k].commands, old);
-        if (has_added) {
-            account->text.size = 0;
-            user_save(&user, &account->text);
-            user_clear(&account->rules);
-        }
-        user_clear(&before);
-        user_clear(&user);
-    }
-    rights_destroy(old);
-    rights_destroy(rights);
+    old_rights_keep_search(&storages->users, registry, level);
 }

@@ -318,9 +318,7 @@ static uint64_t spare_room(const struct storages *storages, const struct forecas
     bool pads = queued->command->growth == GROWTH_PADS;
     if (!pads && queued->command->id != COMMAND_ID_APPEND) return 0;
     const struct item *item = keyspace_physical(storages, queued->db, queued->args[1]);
-    if (item == NULL || item_type_of(item) != ITEM_RECORD || item->flags & ITEM_INTEGER ||
-        storages->level < LEVEL_OF_SPARE_ROOM)
-        return 0;
+    if (item == NULL || item_type_of(item) != ITEM_RECORD || item->flags & ITEM_INTEGER) return 0;
     size_t old_size = item_text(item).size;
     size_t size = (pads ? padded_length(queued) : old_size) + queued->args[queued->count - 1].size;
     return size > old_size + item_text_rounding(item, old_size) ? size / 4 : 0;

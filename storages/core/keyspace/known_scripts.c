@@ -55,8 +55,7 @@ void storages_note_run(struct storages *storages, const struct script *script, s
 }
 
 void storages_note_script_read(struct storages *storages, const struct script *script) {
-    if (storages_level(storages) >= LEVEL_OF_SCRIPT_USES &&
-        scripts_is_aging(&storages->scripts, script))
+    if (scripts_is_aging(&storages->scripts, script))
         ((struct script *)script)->has_unlogged_use = storages->scripts.has_unlogged_uses = true;
 }
 

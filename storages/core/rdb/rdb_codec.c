@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
+#include "storages/core/old_logs/first_levels.h"
 #include "storages/core/rdb/rdb_format.h"
 
 const struct rdb_codec *rdb_codec_of(const struct storages *storages, enum item_type type) {
@@ -22,15 +23,20 @@ static bool form_matches(const struct rdb_form *form, struct rdb_source source, 
 const struct rdb_codec *rdb_codec_reading(const struct storages *storages, struct rdb_source source,
                                           uint8_t type, const struct rdb_module_id *module,
                                           const struct rdb_form **form) {
+    *form = NULL;
+    if (UNLIKELY(source.level < LEVEL_FLOOR) && module != NULL) {
+        const struct module_type_level *first = first_level_of_type(module->name);
+        if (first != NULL && source.level < first->level) return NULL;
+    }
     const struct storages_catalog *catalog = storages->catalog;
     for (size_t i = ITEM_RECORD; i < catalog->type_count; i++) {
         const struct rdb_codec *codec = catalog->types[i].codec;
         for (uint32_t k = 0; k < codec->form_count; k++) {
+            if (!form_matches(&codec->forms[k], source, type, module)) continue;
             *form = &codec->forms[k];
-            if (form_matches(*form, source, type, module)) return codec;
+            return codec;
         }
     }
-    *form = NULL;
     return NULL;
 }
 

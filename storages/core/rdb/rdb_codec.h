@@ -113,7 +113,7 @@ struct rdb_form {
     rdb_step *begin, *element;
     uint8_t packed;              /* enum rdb_packed_kind, where it has such lists */
     bool is_valkey;              /* Valkey's meaning of a number from RDB_FIRST_DIVERGING_TYPE on */
-    uint32_t level;              /* the feature level that RESTORE needs for it; 0: any */
+    uint32_t level;              /* the level that RESTORE needs; 0: see first_levels.h */
     struct rdb_module_id module; /* with RDB_MODULE_2. The first step starts after this id. */
 };
 

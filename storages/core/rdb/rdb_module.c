@@ -1,7 +1,7 @@
 /* rdb_module.c: see rdb_module.h. */
 #include "storages/core/rdb/rdb_module.h"
 
-#include "storages/core/command/levels.h"
+#include "storages/core/old_logs/first_levels.h"
 #include "storages/core/rdb/rdb_output.h"
 
 static const char is_corrupt[] = "the data of a module is corrupt";
@@ -13,16 +13,9 @@ enum { LETTERS = MODULE_NAME_SIZE - 1, LETTER_BITS = 6, ENCODING_BITS = 10 };
 static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 const char *rdb_module_missing_type(const struct rdb_module_id *id, uint32_t level) {
-    static const struct {
-        const char *name, *type;
-        uint32_t level; /* from which Hamok has it */
-    } types[] = {{"TSDB-TYPE", "a time series", LEVEL_OF_TIME_SERIES},
-                 {"TopK-TYPE", "a top-k sketch", LEVEL_OF_SKETCHES},
-                 {"TDIS-TYPE", "a t-digest sketch", LEVEL_OF_SKETCHES},
-                 {"bloomfltr", "a Bloom filter in Valkey's format", UINT32_MAX}};
-    for (size_t i = 0; i < COUNT_OF(types); i++)
-        if (level < types[i].level && strcmp(id->name, types[i].name) == 0) return types[i].type;
-    return NULL;
+    if (strcmp(id->name, "bloomfltr") == 0) return "a Bloom filter in Valkey's format";
+    const struct module_type_level *type = first_level_of_type(id->name);
+    return type != NULL && level < type->level ? type->description : NULL;
 }
 
 bool rdb_module_id_equal(const struct rdb_module_id *a, const struct rdb_module_id *b) {

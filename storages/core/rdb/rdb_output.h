@@ -34,9 +34,9 @@ struct rdb_output {
     struct buffer *out;
     bool records;
     bool is_payload;   /* a single value for DUMP, not a file */
+    bool is_snapshot;  /* large packed values are preceded by their size */
     bool compress;     /* strings of more than 20 bytes, where it helps */
     int64_t offset_ms; /* wall time less log time */
-    uint32_t level;    /* the feature level in the head of a snapshot, else 0 */
 
     /* Bytes; RDB_LONG at first. Compressing a string takes up to three times its size. */
     size_t compress_max;

@@ -146,7 +146,7 @@ static bool prefixes_of_cursor(const struct storages *storages, const struct byt
     "s:filter=FILTER?*+ b:limit=LIMIT?(i:offset i:count) "
 
 static const struct command commands[] = {
-    {SEARCH_ROW_FROM(LEVEL_OF_AGGREGATION, 1132, "ft.aggregate", run_aggregate, -3), .scope = SCOPE_REFUSED,
+    {SEARCH_ROW(1132, "ft.aggregate", run_aggregate, -3), .scope = SCOPE_REFUSED,
      .place = COMMAND_READ, .flags = COMMAND_READONLY | COMMAND_READS_INDEX,
      .key_prefixes = prefixes_of_named_index, .categories = "= read fast search", .since = "1.1.0",
      .complexity = "O(N log N) where N is the number of documents that match the query",
@@ -156,13 +156,13 @@ static const struct command commands[] = {
                   LOAD_ARGUMENT "i:timeout=TIMEOUT? " STEP_ARGUMENTS
                   "b:cursor=WITHCURSOR?(i:count=COUNT? i:milliseconds=MAXIDLE?) "
                   "b:params=PARAMS?(i:count b:pairs*(s:name s:value)) i:dialect=DIALECT?"},
-    {SEARCH_ROW_FROM(LEVEL_OF_AGGREGATION, COMMAND_ID_FT_CURSOR, "ft.cursor", run_cursor, -4), .scope = SCOPE_REFUSED,
+    {SEARCH_ROW(COMMAND_ID_FT_CURSOR, "ft.cursor", run_cursor, -4), .scope = SCOPE_REFUSED,
      .place = COMMAND_READ, .flags = COMMAND_READONLY | COMMAND_READS_INDEX,
      .key_prefixes = prefixes_of_cursor, .categories = "= read search", .since = "1.1.0",
      .complexity = "O(N) where N is the number of rows that it returns",
      .summary = "Read the next rows of a cursor of FT.AGGREGATE, or delete it",
      .arguments = "o:action(t:read=READ t:del=DEL) s:index i:cursor_id i:count=COUNT?"},
-    {SEARCH_ROW_FROM(LEVEL_OF_HYBRID, 1134, "ft.hybrid", run_hybrid, -7), .scope = SCOPE_REFUSED,
+    {SEARCH_ROW(1134, "ft.hybrid", run_hybrid, -7), .scope = SCOPE_REFUSED,
      .place = COMMAND_READ, .flags = COMMAND_READONLY | COMMAND_READS_INDEX,
      .key_prefixes = prefixes_of_named_index, .categories = "= read search", .since = "8.4.0",
      .complexity = "O(N+M) where N and M are the costs of the text and the vector search",

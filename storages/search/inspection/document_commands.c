@@ -64,9 +64,9 @@ static void run_mget(struct command_call *call) {
     .complexity = "O(N) where N is the number of fields that it returns"
 
 static const struct command commands[] = {
-    {SEARCH_ROW_FROM(LEVEL_OF_HYBRID, 1138, "ft.get", run_get, 3), DOCUMENT_ROW,
+    {SEARCH_ROW(1138, "ft.get", run_get, 3), DOCUMENT_ROW,
      .summary = "Get a hash if it is in an index", .arguments = "s:index s:key"},
-    {SEARCH_ROW_FROM(LEVEL_OF_HYBRID, 1139, "ft.mget", run_mget, -3), DOCUMENT_ROW,
+    {SEARCH_ROW(1139, "ft.mget", run_mget, -3), DOCUMENT_ROW,
      .summary = "Get the hashes that are in an index", .arguments = "s:index s:key*"},
 };
 

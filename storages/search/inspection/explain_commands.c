@@ -385,9 +385,9 @@ static void run_explaincli(struct command_call *call) {
     .arguments = "s:index s:query i:dialect=DIALECT?"
 
 static const struct command commands[] = {
-    {SEARCH_ROW_FROM(LEVEL_OF_HYBRID, 1135, "ft.explain", run_explain, -3), EXPLAIN_ROW,
+    {SEARCH_ROW(1135, "ft.explain", run_explain, -3), EXPLAIN_ROW,
      .summary = "Show how a query is understood"},
-    {SEARCH_ROW_FROM(LEVEL_OF_HYBRID, 1136, "ft.explaincli", run_explaincli, -3), EXPLAIN_ROW,
+    {SEARCH_ROW(1136, "ft.explaincli", run_explaincli, -3), EXPLAIN_ROW,
      .summary = "Show how a query is understood, as an array of lines"},
 };
 

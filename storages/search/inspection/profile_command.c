@@ -192,8 +192,8 @@ static void run_profile(struct command_call *call) {
 }
 
 static const struct command commands[] = {
-    {SEARCH_ROW_FROM(LEVEL_OF_HYBRID, 1137, "ft.profile", run_profile, -5), .scope = SCOPE_REFUSED,
-     .place = COMMAND_READ, .flags = COMMAND_READONLY | COMMAND_READS_INDEX, .is_of_node = true,
+    {SEARCH_ROW(1137, "ft.profile", run_profile, -5), .scope = SCOPE_REFUSED, .place = COMMAND_READ,
+     .flags = COMMAND_READONLY | COMMAND_READS_INDEX, .is_of_node = true,
      .key_prefixes = prefixes_of_named_index, .categories = "= read search", .since = "2.2.0",
      .complexity = "That of the query", .summary = "Run a query and measure its steps",
      .arguments = "s:index o:type(t:search=SEARCH t:aggregate=AGGREGATE t:hybrid=HYBRID) "

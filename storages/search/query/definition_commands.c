@@ -264,7 +264,11 @@ static void drop_with(struct command_call *call, enum form form, enum drop_mode 
     if (!succeeds(call, mode == DROP_IS_INVALID ? "Unknown argument" : NULL)) return;
     bool deletes_keys = mode != DROP_KEEPS_KEYS && definition_may_delete_keys(call, schema);
     if (mode == DROP_DELETES_KEYS && !deletes_keys)
-        reply_error(call->reply, REPLY_UNKNOWN_SKIPPED_KEYS);
+        reply_error(
+            call->reply,
+            "ERR this index has SKIPINITIALSCAN and comes from a dump, another server or an older "
+            "version, so it is unknown which keys it skipped: use FT.DROPINDEX without DD, and "
+            "delete the keys by name");
     else if (definition_drop(call, schema, deletes_keys))
         reply_ok(call->reply);
 }
@@ -405,18 +409,6 @@ static bool prefixes_of_drop(const struct storages *storages, const struct bytes
     return prefixes_of_dropped(storages, args, count, DROP_DELETES_KEYS, prefixes);
 }
 
-bool definition_deletes_skipped_keys(const struct storages *storages, const struct command *command,
-                                     const struct bytes *args, uint32_t count) {
-    bool is_drop = command->key_prefixes == prefixes_of_drop;
-    if (storages->level >= LEVEL_OF_INDEX_STATE ||
-        (!is_drop && command->key_prefixes != prefixes_of_drop_index))
-        return false;
-    const struct schema *schema = schemas_find(storages, args[1]);
-    return schema != NULL && (schema->options & SCHEMA_SKIPINITIALSCAN) != 0 &&
-           drop_mode_of(schema, args, count, is_drop ? DROP_DELETES_KEYS : DROP_KEEPS_KEYS) ==
-               DROP_DELETES_KEYS;
-}
-
 static bool prefixes_of_delete(const struct storages *storages, const struct bytes *args,
                                uint32_t count, struct buffer *prefixes) {
     (void)prefixes_of_named_index(storages, args, count, prefixes);
@@ -492,7 +484,7 @@ static const struct command commands[] = {
     {SEARCH_ROW(1107, "ft._list", run_list, 1), .scope = SCOPE_ALL_SHARDS, .place = COMMAND_READ,
      .flags = COMMAND_READONLY, .categories = "= admin slow search", .since = "2.0.0",
      .complexity = "O(N) for N indexes", .summary = "List the search indexes"},
-    {SEARCH_ROW_FROM(LEVEL_OF_INDEX_STATE, 1127, "ft.del", run_delete_document, -3),
+    {SEARCH_ROW(1127, "ft.del", run_delete_document, -3),
      CHANGES(COMMAND_NEVER_GROWS, " write"), .key_prefixes = prefixes_of_delete, .since = "1.0.0",
      .deprecated_since = "2.0.0", .replaced_by = "`DEL`", .arguments = "s:index s:key t:dd=DD?",
      .complexity = "O(N) for the N indexed values of the key",

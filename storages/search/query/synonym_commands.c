@@ -93,7 +93,7 @@ static void run_dump(struct command_call *call) {
 }
 
 #define SYNUPDATE(id, name, more_flags)                                                            \
-    SEARCH_ROW_FROM(LEVEL_OF_INDEX_STATE, id, name, run_update, -4),                               \
+    SEARCH_ROW(id, name, run_update, -4),                                                          \
         .scope = SCOPE_REFUSED, .place = COMMAND_LOG, .effect = EFFECT_OWN,                        \
         .flags = COMMAND_WRITE | COMMAND_DENYOOM | (more_flags), .categories = "= search",         \
         .key_prefixes = prefixes_of_named_index, .since = "1.2.0",                                 \
@@ -105,7 +105,7 @@ static const struct command commands[] = {
     {SYNUPDATE(1123, "ft.synupdate", 0), .summary = "Add terms to a group of synonyms"},
     {SYNUPDATE(1124, "_ft.synupdate", COMMAND_INTERNAL),
      .summary = "The form in which Redis replicates FT.SYNUPDATE"},
-    {SEARCH_ROW_FROM(LEVEL_OF_INDEX_STATE, 1125, "ft.syndump", run_dump, 2), .scope = SCOPE_REFUSED,
+    {SEARCH_ROW(1125, "ft.syndump", run_dump, 2), .scope = SCOPE_REFUSED,
      .place = COMMAND_READ, .flags = COMMAND_READONLY, .categories = "= search",
      .key_prefixes = prefixes_of_named_index, .since = "1.2.0",
      .complexity = "O(N log N) for N terms", .summary = "List the synonyms of a search index",

@@ -46,8 +46,8 @@ static void run_temporary(struct command_call *call) {
 }
 
 static const struct command commands[] = {
-    {SEARCH_ROW_FROM(LEVEL_OF_INDEX_STATE, 1126, "ft._temporary", run_temporary, -3),
-     .scope = SCOPE_REFUSED, .place = COMMAND_LOG, .effect = EFFECT_OWN,
+    {SEARCH_ROW(1126, "ft._temporary", run_temporary, -3), .scope = SCOPE_REFUSED,
+     .place = COMMAND_LOG, .effect = EFFECT_OWN,
      .flags =
          COMMAND_WRITE | COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_NEVER_GROWS | COMMAND_INTERNAL,
      .categories = "= admin dangerous", .since = "8.0.0",

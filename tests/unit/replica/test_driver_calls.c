@@ -764,7 +764,7 @@ Test(driver_calls, reset_ends_the_subscriptions, .init = begin_one, .fini = end)
 }
 
 Test(driver_calls, empty_arguments_count_against_the_query_limit, .init = begin_one, .fini = end) {
-    enum { COUNT = ARGS_MAX_BEFORE_PARITY + 100000 };
+    enum { COUNT = 1024 * 1024 + 100000 };
     struct buffer request = {0};
     buffer_append_format(&request, "*%d\r\n", 2 * COUNT);
     for (int i = 0; i < COUNT; i++)

@@ -73,7 +73,7 @@ static const struct {
 Test(user_files, are_read_as_redis_reads_them) {
     struct command_registry *registry = command_registry_create();
     registry_fill(registry);
-    struct rights *rights = rights_create(registry, LEVEL_NEWEST);
+    struct rights *rights = rights_create(registry);
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct log_arguments users = {0};
         struct buffer errors = {0}, lines = {0};

@@ -10,6 +10,7 @@
 #include "src/server/commands/registry.h"
 #include "storages/core/acl/acl_check.h"
 #include "storages/core/keyspace/storages.h"
+#include "storages/core/old_logs/old_rights.h"
 
 static struct command_registry *registry;
 static struct rights *rights;
@@ -18,7 +19,7 @@ static struct user_rules by;
 static void begin(void) {
     registry = command_registry_create();
     registry_fill(registry);
-    rights = rights_create(registry, LEVEL_NEWEST);
+    rights = rights_create(registry);
     by = (struct user_rules){.rights = rights};
 }
 
@@ -264,7 +265,7 @@ Test(users, lose_only_passwords_that_they_have) {
 /* What rules in a log mean rests on this: what a released level knew of its commands stays. */
 Test(users, mean_the_same_for_ever) {
     uint64_t chain = 0;
-    struct rights *released = rights_create(registry, LEVEL_OF_USERS);
+    struct rights *released = old_rights_create(registry, LEVEL_OF_USERS);
     for (uint32_t i = 1; i < RIGHTS_NUMBERS; i++) {
         struct command_rights *row = &released->of[i];
         if (row->name == NULL) continue;
@@ -289,7 +290,7 @@ Test(users, name_what_only_newer_servers_have_from_level_9_on) {
         "+arget",       "+@all -@array",        "+@json",
         "+@all -vadd",  "+@all -hotkeys|get",   "+cluster|slot-stats",
         "+clusterscan", "+client|import-source"};
-    struct rights *of_parity = rights_create(registry, LEVEL_OF_PARITY);
+    struct rights *of_parity = old_rights_create(registry, LEVEL_OF_PARITY);
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         for (uint32_t level = LEVEL_OF_PARITY; level <= LEVEL_OF_REDIS_8; level++) {
             struct buffer complaint = {0};
@@ -326,7 +327,7 @@ static bool next_line(FILE *file, char **line, size_t *room) {
 
 /* To Redis 7.0, whose commands are those of LEVEL_OF_PARITY. */
 static bool is_known_to_redis(const char *name) {
-    struct rights *of_parity = rights_create(registry, LEVEL_OF_PARITY);
+    struct rights *of_parity = old_rights_create(registry, LEVEL_OF_PARITY);
     bool is_known = rights_find(of_parity, bytes_of_text(name)) != 0;
     rights_destroy(of_parity);
     return is_known && strncmp(name, "raft", 4) != 0 && strcmp(name, "client|setinfo") != 0;
@@ -559,7 +560,7 @@ Test(users, may_do_the_same_when_they_come_from_a_text) {
 }
 
 static enum acl_verdict verdict_at_level(uint32_t level, const char *rules, const char *command) {
-    struct rights *of_level = rights_create(registry, level);
+    struct rights *of_level = old_rights_create(registry, level);
     struct bytes args[WORDS_MAX];
     struct buffer complaint = {0};
     struct user user;

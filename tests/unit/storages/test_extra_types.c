@@ -411,7 +411,7 @@ Test(extra_types, slots_migrate) {
 /* --- ACL -------------------------------------------------------------------------------------- */
 
 Test(extra_types, acl_rules_tell_the_highest_ids_from_foreign_commands) {
-    struct rights *rights = rights_create(registry, LEVEL_NEWEST);
+    struct rights *rights = rights_create(registry);
     struct command_rules rules = {0};
     cr_assert_eq(command_rules_add(&rules, rights, BYTES("+book.get")), RULE_IS_GOOD);
     cr_expect_eq(rights_find(rights, BYTES("book.get")), COMMAND_IDS - 1);

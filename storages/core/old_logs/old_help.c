@@ -1,5 +1,5 @@
 /* old_help.c: see old_help.h. Never change these texts. */
-#include "storages/core/command/old_help.h"
+#include "storages/core/old_logs/old_help.h"
 
 static const char *const object_lines[] = {
     "OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",

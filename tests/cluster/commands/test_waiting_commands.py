@@ -112,7 +112,8 @@ def test_reply_error_and_timeout():
             "WAIT 1 0": "1", "WAIT 9 1": "1", "WAITAOF 1 9 1": "[",
             migrate(listener, "missing"): "+NOKEY", migrate(listener, "key", 20): "-IOERR",
             MIXED_SET: "+OK", "CONFIG SET bind localhost": "+OK", "REPLICAOF NO ONE": "+OK",
-            "RAFT TRANSFER": "+OK",
+            # For one heartbeat after REPLICAOF NO ONE, the leader could still choose the node that declines to lead.
+            f"RAFT TRANSFER {Connection(other).info('raft_node_id')}": "+OK",
         }
         clients = {}
         for line, beginning in beginnings.items():

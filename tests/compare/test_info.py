@@ -31,6 +31,8 @@ OTHER_VALUES = {
     r"slave_read_only": "every node accepts writes",
     r"expired_stale_perc": "Redis shows a moving average",
 }
+if build.is_sanitized():
+    OTHER_VALUES[r"active_defrag_\w+"] = "this build moves all blocks twice a second, to find stale pointers"
 # Lines whose names depend on the commands that ran. test_command_statistics compares them.
 PER_COMMAND = re.compile(r"(cmdstat|latency_percentiles_usec)_.*")
 

@@ -9,9 +9,9 @@ import struct
 from harness import nodes
 from harness.waits import PATIENCE_SECONDS
 
-HELLO, PROOF, WELCOME, REFUSAL, INTRODUCTION, MESSAGE = 2, 3, 4, 5, 11, 13
+HELLO, PROOF, WELCOME, REFUSAL, INTRODUCTION, MESSAGE, PING = 2, 3, 4, 5, 11, 13, 14
 PURPOSE_SHARD = 5
-PROTOCOL = 12
+PROTOCOL = 24
 HEADER_SIZE = 16
 
 xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits_withSeed
@@ -58,7 +58,7 @@ class Peer:
         return data
 
     def read(self):
-        """The kind and the body of a frame, or (None, b"") at the end of the connection."""
+        """The kind and the body of the next frame that is not a ping, or (None, b"") at the end of the connection."""
         try:
             header = self.read_exactly(HEADER_SIZE)
         except ConnectionResetError:
@@ -66,12 +66,13 @@ class Peer:
         if len(header) < HEADER_SIZE:
             return None, b""
         size, word = struct.unpack_from("<II", header)
-        return word >> 24, self.read_exactly(size)
+        kind, body = word >> 24, self.read_exactly(size)
+        return self.read() if kind == PING else (kind, body)
 
     def prove(self, secret, node_id=1, identity=None):
         """HELLO and PROOF. `identity` is the cluster's id and the node's UUID. Returns those of the other end."""
         nonce = os.urandom(16)
-        self.send(frame(HELLO, b"HAMOKPR\n" + struct.pack("<IIII", 2, 0, PURPOSE_SHARD, node_id)
+        self.send(frame(HELLO, b"HAMOKPR\n" + struct.pack("<IIII", PROTOCOL, 0, PURPOSE_SHARD, node_id)
                         + (identity or os.urandom(32)) + nonce + struct.pack("<I", PROTOCOL) + bytes(28)))
         kind, hello = self.read()
         assert kind == HELLO, hello

@@ -74,9 +74,9 @@ def node_behind_sidecar(program, arguments):
     return node
 
 
-def group_behind_sidecars(programs, arguments=()):
-    """One node for each program, not started yet."""
-    members = nodes.Members(node_behind_sidecar(program, arguments) for program in programs)
+def group_behind_sidecars(program, count, arguments=()):
+    """The nodes are not started yet."""
+    members = nodes.Members(node_behind_sidecar(program, arguments) for _ in range(count))
     for node in members:
         node.command += ["--cluster", ",".join("%s:%d" % each.announced for each in members)]
     return members

@@ -177,7 +177,6 @@ def test_refusals(directory):
     check("dump.rdb" in text and "byte 9" in text, f"file and offset: {text}")
     expect_in(refusal({"dump.rdb": REDIS / "array.rdb"}),
               'key "unsupported": an array: not supported by this version: on the source, delete')
-    expect_in(refusal({"dump.rdb": REDIS / "dump.rdb"}, ["--raft-peer-protocol", "8"]), "remove raft-peer-protocol")
 
 
 def expect_users(node, text):

@@ -3,12 +3,13 @@ import random
 
 import pytest
 
-from harness import build, nodes, programs, seeds
+from harness import programs, seeds
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.sentinels import fields
 from harness.waits import await_fact
+from versions import old_releases
 
 # The rules, and how they are listed after "-@all" under 7.0 and under 8. The last column is from Redis 8.8.
 LISTINGS = (
@@ -39,9 +40,8 @@ def listed(client, name):
     return fields(client.do("ACL", "GETUSER", name))["commands"]
 
 
-def restart(node, *arguments):
+def restart(node):
     node.kill()
-    node.command += arguments
     node.start()
     await_fact(lambda: node.ask("SET key value") == b"+OK\r\n", "the node serves again")
     return Connection(node)
@@ -87,19 +87,16 @@ def test_exporter(cluster):
         check("Unknown command" in client.do("ACL", "SETUSER", "exporter", rule), f"{rule} is refused")
 
 
+@old_releases.MAY_COMPILE
 def test_upgrade():
-    arguments = ["--raft-peer-protocol", "13", "--redis-compatibility", "8", "--user", "u", "+@set", "-@geo"]
-    with nodes.Cluster(build.SERVER, 1, arguments) as (node,):
-        client = Connection(node)
-        expect(listed(client, "u"), "-@all +@set", "below level 14")
-        check("Unknown command" in client.ask("ACL SETUSER u +sentinel|masters"), "SENTINEL below level 14")
-        client = restart(node, "--raft-peer-protocol", "14")
-        await_fact(lambda: client.ask("ACL SETUSER other +sentinel") == "+OK", "the level rises")
-        client.ask("ACL DELUSER other")
+    arguments = ["--redis-compatibility", "8", "--user", "u", "+@set", "-@geo"]
+    with old_releases.cluster(13, 1, arguments) as (node,):
+        expect(listed(Connection(node), "u"), "-@all +@set", "below level 14")
+        old_releases.upgrade(node)
         client = restart(node)
         check("users take precedence" not in node.log(), "the configuration still matches the cluster's users")
-        expect(client.ask("ACL SETUSER u -get +sentinel|masters"), "+OK", "at level 14")
-        expect(listed(client, "u"), "-@all +@set -get +sentinel|masters", "at level 14")
+        expect(client.ask("ACL SETUSER u -get +sentinel|masters"), "+OK", "after the upgrade")
+        expect(listed(client, "u"), "-@all +@set -get +sentinel|masters", "after the upgrade")
         restart(node)
         await_fact(lambda: "users take precedence" in node.log(), "and now it differs")
 

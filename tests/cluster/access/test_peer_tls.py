@@ -197,7 +197,7 @@ def test_upgrade(folder, secret, prepares):
         await_service(members)
 
     first = files(folder, "server-only", None) if prepares else files(folder)
-    members = start(tls_only(3, first + secret, old_releases.server("7965ca1")))
+    members = start(tls_only(3, first + secret, old_releases.server()))
     expect(do(members[0], "SET", "key", "kept"), "+OK", "SET")
     if prepares:
         roll(files(folder))

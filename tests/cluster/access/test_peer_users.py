@@ -98,7 +98,7 @@ def test_another_user_on_the_port_of_a_member():
     """Release 0.24 accepts any user, so only the node that dials can refuse."""
     first, second = start_pair(arguments=["--raft-peer-protocol", "24"])
     second.kill()
-    second.command[0] = old_releases.server("7965ca1")
+    second.command[0] = old_releases.server()
     second.start()
     await_data(second)
     second.kill()

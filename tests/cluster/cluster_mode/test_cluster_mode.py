@@ -275,11 +275,8 @@ def test_one_node():
         expect(client.ask("CLUSTER SLOTS"), DISABLED, "after turning it off")
         check("database 1 has keys" in failed_start(build.SERVER, [], dump), "a dump with another database")
         for arguments, text in ((["--replicaof", "127.0.0.1", str(port(node))], "replicaof is not allowed"),
-                                (["--cluster-databases", "2"], "only database 0"),
-                                (["--raft-peer-protocol", "10"], "needs feature level 11")):
+                                (["--cluster-databases", "2"], "only database 0")):
             check(text in failed_start(build.SERVER, arguments), text)
-    with nodes.Cluster(build.SERVER, 1, ["--raft-peer-protocol", "10"]) as (node,):
-        check("older version" in ask(node, "CONFIG SET cluster-enabled yes"), "below feature level 11")
 
 
 def test_redis_conf():

@@ -1,6 +1,4 @@
 """What clients ask a node in cluster mode: its subscribers, the keys of a slot, and the subcommands of CLUSTER."""
-import pathlib
-
 import pytest
 
 from harness import build, nodes
@@ -9,6 +7,7 @@ from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.shards import do, key_slot
 from harness.waits import await_fact
+from versions import old_releases
 
 ON = ["--cluster-enabled", "yes"]
 SETTING = "cluster-shard-wide-numsub"
@@ -126,22 +125,13 @@ def test_descriptions(members):
         expect(do(node, "ACL", "DRYRUN", "plain", *name.split("|")) != "+OK", is_admin, f"-@admin and {name}")
 
 
+@old_releases.MAY_COMPILE
 def test_upgrade():
-    cluster = nodes.Cluster(build.SERVER, 1, [*ON, "--raft-peer-protocol", "13"])
-    path = pathlib.Path(cluster.root, "redis.conf")
-    path.touch()
-    cluster.nodes[0].command.insert(1, str(path))
-    with cluster as (node,):
-        await_setting(node, "yes")
-        check("older version" in do(node, "CONFIG", "SET", SETTING, "no"), "the setting needs level 14")
-        check("not allowed from script" in do(node, "EVAL", CALL, 0, *COUNT.split()), "scripts need level 14")
-        expect(transaction(Connection(node), "SET {t}a 1", COUNT), ["+OK", 1], "transactions do not")
-        expect(do(node, "CONFIG", "REWRITE"), "+OK", "CONFIG REWRITE")
-        check(SETTING not in path.read_text(), "the previous release can still read the file")
-        node.kill()
-        node.command[-1] = "14"
-        node.start()
-        await_fact(lambda: node.ask(f'EVAL "{CALL}" 0 {COUNT}') == b":1\r\n", "the level rises")
+    """A cluster from before the setting keeps its behavior."""
+    with old_releases.cluster(13, 1, ON) as (node,):
+        expect(transaction(Connection(node), "SET {t}a 1", COUNT), ["+OK", 1], "a transaction")
+        old_releases.upgrade(node)
+        expect(do(node, "EVAL", CALL, 0, *COUNT.split()), 1, "a script")
         expect(do(node, "CONFIG", "GET", SETTING), [SETTING, "yes"], "after the upgrade")
         check(SETTING not in node.log(), "the default is not reported as without effect")
         expect(do(node, "CONFIG", "SET", SETTING, "no"), "+OK", "CONFIG SET after the upgrade")

@@ -10,6 +10,7 @@ from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.waits import await_fact
+from versions import old_releases
 
 SCRIPT = "redis.call('select',ARGV[1])return(redis.call('incr','counter'))"
 STORY = f"""
@@ -61,9 +62,8 @@ def contents(server):
     return found
 
 
-def restart(node, *arguments):
+def restart(node):
     node.kill()
-    node.command += arguments
     node.start()
     nodes.await_ok(node, "SET served 1")
     node.ask("DEL served")
@@ -137,19 +137,21 @@ def try_clients(members):
         Connection(node).ask("CONFIG SET maxmemory 0")
 
 
-def test_raising():
-    with nodes.Cluster(build.SERVER, 3, ["--raft-peer-protocol", "7"]) as members:
-        refusal = "-ERR more than 16 databases require feature level 8: upgrade all nodes first"
-        expect(Connection(members[0]).ask("RAFT SET databases 17"), refusal, "at level 7")
-        restart(members[0], "--raft-peer-protocol", "8", "--databases", "100")
-        restart(members[1], "--raft-peer-protocol", "8")
-        expect(databases(members[0]), "16", "while one node is older")
-        restart(members[2], "--raft-peer-protocol", "8", "--databases", "50")
+def test_raising(cluster):
+    expect(Connection(cluster[0]).ask("RAFT SET databases 200"), "+OK", "RAFT SET")
+    await_fact(lambda: all(databases(node) == "200" for node in cluster), "raised by RAFT SET")
+    try_clients(cluster)
+    check(nodes.equal_states(cluster), "equal states")
+
+
+@old_releases.MAY_COMPILE
+def test_upgrade():
+    """Below feature level 8, a cluster has at most 16 databases."""
+    with old_releases.cluster(7, 3) as members:
+        members[0].command += ["--databases", "100"]
+        members[2].command += ["--databases", "50"]
+        old_releases.upgrade(*members)
         await_fact(lambda: all(databases(node) == "100" for node in members), "the largest file value")
-        expect(Connection(members[0]).ask("RAFT SET databases 200"), "+OK", "RAFT SET")
-        await_fact(lambda: all(databases(node) == "200" for node in members), "raised by RAFT SET")
-        try_clients(members)
-        check(nodes.equal_states(members), "equal states")
 
 
 def test_early_select():

@@ -11,6 +11,7 @@ from harness import build, isolation, nodes, scope
 from harness.checks import check, expect
 from harness.process import Process
 from harness.waits import PATIENCE_SECONDS, await_fact
+from versions import old_releases
 
 pytestmark = pytest.mark.isolated
 
@@ -132,11 +133,12 @@ def test_members(directory):
     for node in members:
         node.start()
     nodes.wait_until_served(members)
+    old_releases.await_level(members, old_releases.NEXT_LEVEL)
     expect(run(directory, shlex.join(arguments), "--check-config").stderr, "", "beside the running node")
     for node in members:
         node.kill()
     for more, text in (("", "requires raft-secret"), ("--raft-secret s --port 7000", "belongs to node 1"),
-                       ("--raft-secret s --raft-peer-protocol 9", "a downgrade is not possible")):
+                       ("--raft-secret s --raft-peer-protocol 24", "a downgrade is not possible")):
         expect_same_refusal(directory, more, text)
     for more, texts in (("--bind 127.0.0.1", [BIND_WARNING]), (f"{ACROSS} --join b.example:1", ["--cluster differs"])):
         checked = run_check(directory, f"--raft-secret s {more}")

@@ -489,12 +489,6 @@ def test_start_without_the_file_is_refused():
         check("Configuration edit" not in restart(node) and not is_open(other), "nothing has changed")
 
 
-def test_older_feature_level():
-    with cluster(1, arguments=("--raft-peer-protocol", "21")) as (node,):
-        edit(node, "maxmemory-samples 7", "user a on >1", "requirepass p")
-        expect((setting(node), logins(node, "a 1", "p", "q")), ("7", ["a 1", "p"]), "edits apply without the history")
-
-
 def test_shards_share_the_history():
     groups = shards.Shards(build.SERVER, [1, 1])
     for (node,) in groups.groups:
@@ -640,20 +634,6 @@ def test_own_password_outlasts_a_forgotten_flag():
             expect((is_open(node), logins(node, "own")), (False, ["own"]), "the node keeps its password")
 
 
-def test_removal_waits_for_older_members():
-    with cluster(3, "requirepass p", "maxmemory-samples 6", arguments=("--raft-peer-protocol", "22")) as members:
-        for node in members:
-            node.command.remove("--raft-peer-protocol")
-            node.command.remove("22")
-            check(not is_open(node), "an older member has the line")
-            edit(node)
-            if node is members[0]:
-                await_pending(node, "requirepass", *members[1:])
-                do(node, "CONFIG SET maxmemory-samples 7")
-        await_fact(lambda: is_open(members[0]), "the upgrade completes the removal")
-        expect(setting(members[0]), "7", "except the one that a command has cancelled")
-
-
 def test_source_is_followed_until_all_drop_it():
     with nodes.RedisServer() as source, cluster(3, "replicaof %s %d" % source.address) as members:
         await_fact(lambda: "master_link_status:up" in do(members[0], "INFO replication"), "the cluster follows")
@@ -684,9 +664,8 @@ def test_removal_waits_for_all_shards():
 # --- replaced values --------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("protocol", ["23", "22"])
-def test_revoked_login_stays_revoked(protocol):
-    with cluster(3, "requirepass p", arguments=("--raft-peer-protocol", protocol)) as (first, second, third):
+def test_revoked_login_stays_revoked():
+    with cluster(3, "requirepass p") as (first, second, third):
         for node in (first, second, third):
             write(node, "requirepass q", f"user a on >1 {ALL}", "maxmemory-samples 6")
         for command in ("CONFIG SET requirepass q", "ACL SETUSER a on >1 allkeys +@all",

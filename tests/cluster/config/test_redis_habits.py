@@ -13,6 +13,7 @@ from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.replicas import await_log
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
+from versions import old_releases
 
 ENDLESS_DRAIN = ["--shutdown-timeout", "1000"]  # A shutdown that waits for its timeout fails the test.
 
@@ -241,14 +242,17 @@ def test_stale_reads_of_a_replica():
             expect(ask(node, "GET key"), "redis", f"with {value}, after {after}")
 
 
+@old_releases.MAY_COMPILE
 def test_files_that_are_no_restore():
     with single() as node:
         empty_directory(node)
         copy_redis_files(node, "dump.rdb", "appendonlydir")
         node.command += ["--appendonly", "yes", "--save", "", "--enable-protected-configs", "yes"]
-        start(node, "--raft-peer-protocol", 21)
+        old_releases.use_release(node, 21)
+        start(node)
         ask(node, "SET key own")
         stop(node)
+        old_releases.use_this_build(node)
         path(node, "last-run").unlink()  # as in the directory of an older version
         start(node)
         await_level(node)

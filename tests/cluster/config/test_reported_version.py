@@ -7,11 +7,10 @@ from harness import build, nodes, programs
 from harness.checks import check, expect
 from harness.compatibility import NEW, OLD, expect_replies, restart, restore, started_from
 from harness.connection import Connection
-from harness.replicas import await_log
 from harness.waits import await_fact, wait_until
+from versions import old_releases
 
-BEFORE_THE_SETTING = ["--raft-peer-protocol", "8"]
-WITH_THE_SETTING = ["--raft-peer-protocol", "25"]
+BEFORE_THE_SETTING = 8  # a feature level
 
 
 def reported(address):
@@ -82,32 +81,31 @@ def test_switch_without_a_choice(name, value):
             expect(node.do("CONFIG", "SET", name, "yes"), "+OK", "CONFIG SET of that value")
 
 
+def try_rewriting(node, wanted):
+    path = pathlib.Path(node.directory).with_name("redis.conf")
+    path.touch()
+    node.command.insert(1, str(path))
+    for _ in range(2):
+        restart(node)
+        expect_replies(node, wanted, "after a restart")
+        nodes.await_ok(node, "CONFIG REWRITE")
+    text = path.read_text() + node.log()
+    check("redis-version" not in text and "redis-compatibility" not in text, f"no line or warning: {text}")
+
+
+@old_releases.MAY_COMPILE
 def test_upgrade():
-    """The nodes that bootstrapped keep running until the last member is new enough."""
-    cluster = nodes.Cluster(build.SERVER, 3)
-    cluster.nodes[2].command += BEFORE_THE_SETTING
-    with cluster as (first, _, old):
-        expect_replies(first, OLD, "with an older member")
-        restart(old, *WITH_THE_SETTING)
-        await_log(first, "peer protocol version 25")
-        nodes.await_ok(first, "SET key value")
-        expect_replies(old, OLD, "after the upgrade")
-        nodes.await_ok(first, "CONFIG SET redis-compatibility 8")
-        expect_replies(old, NEW, "after CONFIG SET")
+    with old_releases.cluster(BEFORE_THE_SETTING) as (node,):
+        old_releases.upgrade(node)
+        expect_replies(node, OLD, "after the upgrade")
+        try_rewriting(node, OLD)
+        nodes.await_ok(node, "CONFIG SET redis-compatibility 8")
+        expect_replies(node, NEW, "after CONFIG SET")
 
 
 def test_rewritten_file():
-    for arguments, wanted in (([], NEW), (BEFORE_THE_SETTING, OLD)):
-        with nodes.Cluster(build.SERVER, 1, arguments) as (node,):
-            path = pathlib.Path(node.directory).with_name("redis.conf")
-            path.touch()
-            node.command.insert(1, str(path))
-            for _ in range(2):
-                restart(node, *WITH_THE_SETTING)
-                expect_replies(node, wanted, f"after a restart: {arguments}")
-                nodes.await_ok(node, "CONFIG REWRITE")
-            text = path.read_text() + node.log()
-            check("redis-version" not in text and "redis-compatibility" not in text, f"no line or warning: {text}")
+    with nodes.Cluster(build.SERVER, 1) as (node,):
+        try_rewriting(node, NEW)
 
 
 def test_dumps():

@@ -207,7 +207,7 @@ def test_promotion_by_a_real_sentinel(directory, witnesses, is_forced):
 
 @old_releases.MAY_COMPILE
 def test_promotion_beside_0_24():
-    with nodes.Cluster(old_releases.server("7965ca1"), 3, nodes.CALM) as members:
+    with nodes.Cluster(old_releases.server(), 3, nodes.CALM) as members:
         node = members.follower()
         expect(ask(node, "REPLICAOF NO ONE"), "+OK", "REPLICAOF NO ONE")
         node.command[0] = build.SERVER
@@ -351,16 +351,6 @@ def test_failover_and_restarts():
         await_fact(lambda: not refusing(members), "the failover is complete")
         restart(node)
         expect(refusing(members), [], "after another restart")
-
-
-def test_failover_during_an_upgrade():
-    with three_nodes("--raft-peer-protocol", "23") as members:
-        node = members.follower()
-        expect(pipeline(node, "REPLICAOF NO ONE", "SET key 1"), ["+OK"] * 2, "no member could report a failover")
-        await_followers(members, node)
-        for other in others(members, node):
-            expect(pipeline(other, ["REPLICAOF", *node.address], "SET key 1"), ["+OK"] * 2, "REPLICAOF")
-        expect(refusing(members), [node], "as in 0.23")
 
 
 @pytest.mark.parametrize("witnesses", [0, 1])
@@ -507,7 +497,7 @@ def test_backup_of_a_fenced_node():
 @old_releases.MAY_COMPILE
 @pytest.mark.parametrize("count, lines, value", [(1, [0], 1), (3, [0, 1, 2], 2), (3, [0], 3), (3, [2], 3)])
 def test_line_in_an_upgrade(count, lines, value):
-    cluster = nodes.Cluster(old_releases.server("7965ca1"), count, nodes.CALM)
+    cluster = nodes.Cluster(old_releases.server(), count, nodes.CALM)
     for number in lines:
         cluster.nodes[number].command += ["--min-replicas-to-write", str(value)]
     with cluster as members:

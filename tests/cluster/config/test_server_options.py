@@ -137,17 +137,13 @@ def test_lax_single_node(node):
     expect(node.process.wait(PATIENCE_SECONDS), 0, "a single node stops with SAFE")
 
 
-@pytest.mark.parametrize("level, policy", [(22, "allkeys-lrm"), (21, "noeviction")])
-def test_lrm_policy_at_start_up(level, policy):
-    """Below its feature level it is left out with a warning, and the other settings still apply."""
-    options = ["--raft-peer-protocol", str(level), "--maxmemory-policy", "allkeys-lrm", "--maxmemory-samples", "9"]
+def test_lrm_policy_at_start_up():
+    options = ["--maxmemory-policy", "allkeys-lrm", "--maxmemory-samples", "9"]
     with nodes.Cluster(build.SERVER, 1, options) as (node,), Connection(node) as client:
         await_fact(lambda: client.ask("CONFIG GET maxmemory-samples")[1] == "9", "the settings apply")
-        expect(client.ask("CONFIG GET maxmemory-policy")[1], policy, "CONFIG GET")
+        expect(client.ask("CONFIG GET maxmemory-policy")[1], "allkeys-lrm", "CONFIG GET")
         for line in ("INFO memory", "EVAL return(redis.call('info','memory')) 0"):
-            check(f"maxmemory_policy:{policy}" in client.ask(line), line)
-        if level == 21:
-            await_fact(lambda: "Without effect: maxmemory-policy" in node.log(), "the warning")
+            check("maxmemory_policy:allkeys-lrm" in client.ask(line), line)
 
 
 def test_no_touch(cluster):

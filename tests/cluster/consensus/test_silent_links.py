@@ -13,7 +13,6 @@ from harness.nodes import RedisServer
 from harness.process import suspend
 from harness.sidecar import BULK, CONTROL, JOIN, SHARD, Sidecar, group_behind_sidecars, node_behind_sidecar
 from harness.waits import await_fact, wait_until
-from versions import old_releases
 
 SILENT = "has been silent for 6 s"
 # The longest election timeout that keeps the limit at 6 s.
@@ -29,7 +28,7 @@ def start(members):
 
 
 def three(arguments=()):
-    return group_behind_sidecars([build.SERVER] * 3, [*TIMING, *arguments])
+    return group_behind_sidecars(build.SERVER, 3, [*TIMING, *arguments])
 
 
 def info(node, field):
@@ -232,20 +231,6 @@ def test_slow_link_with_one_large_entry():
         expect(nodes.leader(members).do("SET", "large", "x" * 2_000_000), "+OK", "the write")
         await_fact(lambda: slow.ask("STRLEN large") == b":2000000\r\n", "the entry arrives")
         expect(connects(members), before, "connections")
-
-
-@old_releases.MAY_COMPILE
-@pytest.mark.no_sanitizers
-def test_older_member():
-    """It answers no ping. It is dialled again only if it is silent."""
-    members = start(group_behind_sidecars([old_releases.server("74968c4"), build.SERVER, build.SERVER], TIMING))
-    before = connects(members)
-    pass_seconds(members[1], 9)
-    expect(connects(members), before, "connections of an idle cluster")
-    lost = members[0]
-    lose_host(members, lost)
-    lost.start()
-    check_survives_next_failure(members, lost)
 
 
 def test_between_shards():

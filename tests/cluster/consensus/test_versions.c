@@ -8,9 +8,11 @@
 
 #include "tests/harness/harness.h"
 
-enum { NODES = 3, NEWEST = 25 /* of the peer protocol */ };
-static const char *const older[] = {"--raft-peer-protocol", "2", NULL};
-static const char *const released[] = {"--raft-peer-protocol", "3", NULL};
+constexpr int NODES = 3;
+/* The versions of the peer protocol. */
+constexpr int OLDEST = 24;
+constexpr int NEWEST = 25;
+static const char *const older[] = {"--raft-peer-protocol", "24", NULL};
 static const char *const newer[] = {NULL};
 
 static void start_as(struct cluster *cluster, int node, const char *const *arguments) {
@@ -18,8 +20,8 @@ static void start_as(struct cluster *cluster, int node, const char *const *argum
 }
 
 /* The first node is the older one. */
-static struct cluster *create_mixed(const char *const *options) {
-    struct cluster *cluster = cluster_create(NODES, options);
+static struct cluster *create_mixed(void) {
+    struct cluster *cluster = cluster_create(NODES, NULL);
     for (int i = 0; i < NODES; i++)
         start_as(cluster, i, i == 0 ? older : newer);
     cluster_await_serving(cluster);
@@ -75,9 +77,9 @@ static void write_and_read_everywhere(struct cluster *cluster, int round) {
 /* A node that speaks the older version leads, dies and comes back among newer ones, and the other
  * way round. */
 Test(versions, one_apart_found_replicate_and_fail_over) {
-    struct cluster *cluster = create_mixed(NULL);
-    AWAIT(spoken(cluster, 0, 1) == 2);
-    AWAIT(spoken(cluster, 1, 0) == 2);
+    struct cluster *cluster = create_mixed();
+    AWAIT(spoken(cluster, 0, 1) == OLDEST);
+    AWAIT(spoken(cluster, 1, 0) == OLDEST);
     AWAIT(spoken(cluster, 1, 2) == NEWEST);
     write_and_read_everywhere(cluster, 0);
     for (int round = 1; round <= 4; round++) {
@@ -102,7 +104,7 @@ Test(versions, are_raised_one_node_after_the_other) {
     for (int i = 0; i < NODES; i++)
         start_as(cluster, i, older);
     cluster_await_serving(cluster);
-    AWAIT(spoken(cluster, 0, 1) == 2);
+    AWAIT(spoken(cluster, 0, 1) == OLDEST);
     for (int i = 0; i < NODES; i++) {
         write_and_read_everywhere(cluster, i);
         cr_expect_eq(node_signal(cluster, i, SIGTERM), 0);
@@ -117,82 +119,21 @@ Test(versions, are_raised_one_node_after_the_other) {
     cluster_destroy(cluster);
 }
 
-/* A busy node tells those that know the word; nobody else is harmed. */
-Test(versions, who_does_not_know_busy_is_not_told) {
-    static const char *const options[] = {"--enable-debug-command", "yes",
-                                          "--raft-election-timeout", "1000", NULL};
-    struct cluster *cluster = create_mixed(options);
-    for (int i = 0; i < NODES; i++) {
-        redisContext *client = node_connect(cluster, i);
-        cr_expect(ask_is(client, "OK", "DEBUG SLEEP 1"));
-        redisFree(client);
-        cluster_await_serving(cluster);
-    }
-    cr_expect_eq(node_info(cluster, 0, "raft_busy_heard"), 0);
-    cr_expect_eq(node_info(cluster, 0, "raft_busy_said"), 0);
-    cr_expect_gt(node_info(cluster, 1, "raft_busy_heard"), 0);
-    cr_expect_gt(node_info(cluster, 1, "raft_busy_said"), 0);
-    cr_expect_not(node_logged(cluster, 0, "Rejected a packet"));
-    cluster_expect_equal(cluster);
-    cluster_destroy(cluster);
-}
-
-static void expect_refused(redisContext *client, const char *command) {
-    redisReply *reply = ask(client, command);
-    cr_expect(reply->type == REDIS_REPLY_ERROR && strstr(reply->str, "an older version") != NULL,
-              "%s: %s", command, reply->str == NULL ? "?" : reply->str);
-    freeReplyObject(reply);
-}
-
-/* What an older version does not know must not come into its log: it would stop there, or go on
- * with another state. */
-Test(versions, what_the_older_does_not_know_is_refused_until_all_are_new) {
-    struct cluster *cluster = create_mixed(NULL);
-    if (cluster_leader(cluster) == 0) {
-        (void)node_signal(cluster, 0, SIGTERM);
-        cluster_await_serving(cluster);
-        start_as(cluster, 0, older);
-        cluster_await_serving(cluster);
-    }
-    int leader = cluster_leader(cluster);
-    AWAIT(spoken(cluster, leader, 0) == 2);
-    redisContext *client = node_connect(cluster, leader);
-    expect_refused(client, "RAFT VERIFY 5000");
-    expect_refused(client, "CONFIG SET raft-election-timeout 700");
-    expect_refused(client, "RAFT SET raft-election-timeout 700");
-    cr_expect(ask_is(client, "OK", "CONFIG SET hash-max-listpack-entries 100"), "it is older");
-    (void)node_signal(cluster, 0, SIGTERM);
-    start_as(cluster, 0, newer);
-    cluster_await_serving(cluster);
-    for (int i = 1; i < NODES; i++)
-        AWAIT(spoken(cluster, i, 0) == NEWEST);
-    cr_expect(ask_is(client, "OK", "CONFIG SET raft-election-timeout 700"));
-    redisReply *reply = ask(client, "RAFT VERIFY");
-    cr_expect_neq(reply->type, REDIS_REPLY_ERROR, "%s", reply->str);
-    freeReplyObject(reply);
-    redisFree(client);
-    for (int i = 0; i < NODES; i++)
-        AWAIT(node_info(cluster, i, "raft_election_timeout_ms") == 700);
-    cluster_expect_equal(cluster);
-    cluster_destroy(cluster);
-}
-
 static void restart_as(struct cluster *cluster, int node, const char *const *arguments) {
     cr_expect_eq(node_signal(cluster, node, SIGTERM), 0);
     start_as(cluster, node, arguments);
     node_await_serving(cluster, node);
 }
 
-/* As long as one node speaks as the first release does, nothing stands in a directory that that one
- * could not read. */
+/* While one node is held at the older version, any node can return to it. */
 Test(versions, there_is_a_way_back_until_all_are_new) {
-    static const char raised[] = "All members support peer protocol version";
+    static const char raised[] = "All members support peer protocol version 25";
     struct cluster *cluster = cluster_create(NODES, NULL);
     for (int i = 0; i < NODES; i++)
-        start_as(cluster, i, i == 0 ? released : newer);
+        start_as(cluster, i, i == 0 ? older : newer);
     cluster_await_serving(cluster);
     write_and_read_everywhere(cluster, 0);
-    restart_as(cluster, 1, released);
+    restart_as(cluster, 1, older);
     write_and_read_everywhere(cluster, 1);
     restart_as(cluster, 1, newer);
     write_and_read_everywhere(cluster, 2);
@@ -204,7 +145,7 @@ Test(versions, there_is_a_way_back_until_all_are_new) {
         node_await_log(cluster, i, raised);
     write_and_read_everywhere(cluster, 3);
     cr_expect_eq(node_signal(cluster, 2, SIGTERM), 0);
-    start_as(cluster, 2, released);
+    start_as(cluster, 2, older);
     node_expect_refused(cluster, 2, "a downgrade is not possible");
     start_as(cluster, 2, newer);
     cluster_await_serving(cluster);
@@ -217,14 +158,14 @@ Test(versions, there_is_a_way_back_until_all_are_new) {
 Test(versions, who_speaks_less_than_the_log_is_not_let_in) {
     struct cluster *cluster = cluster_create(2, NULL);
     node_start_with(cluster, 0, NULL, newer);
-    node_await_log(cluster, 0, "All members support peer protocol version");
+    node_await_log(cluster, 0, "All members support peer protocol version 25");
     redisContext *client = node_connect(cluster, 0);
     char address[64];
     snprintf(address, sizeof(address), "127.0.0.1:%d", cluster->nodes[0].port);
     redisReply *reply = ask(client, "RAFT ADD 127.0.0.1:%d TIMEOUT 1", cluster->nodes[1].port);
     freeReplyObject(reply); /* It has opened the peer port. */
     node_start_with(cluster, 1, NULL,
-                    (const char *const[]){"--join", address, "--raft-peer-protocol", "3", NULL});
+                    (const char *const[]){"--join", address, "--raft-peer-protocol", "24", NULL});
     node_expect_refused(cluster, 1, "upgrade this node, and remove raft-peer-protocol");
     cr_expect_eq(node_info(cluster, 0, "raft_num_nodes"), 1);
     node_start_joining(cluster, 1, 0);

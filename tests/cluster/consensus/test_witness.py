@@ -182,7 +182,6 @@ def test_witness_catches_up():
 def test_refused_starts():
     for arguments, file, text in (
             ([], None, "add --cluster or --join"),
-            (["--raft-peer-protocol", "15"], None, "remove raft-peer-protocol"),
             (["--replicaof", "127.0.0.1", "1"], None, "remove replicaof"),
             (["--join", "127.0.0.1:1"], "dump.rdb", "contains dump.rdb, but a witness can't import"),
             (["--join", "127.0.0.1:1"], "restore.rdb", "contains restore.rdb, but a witness can't import"),
@@ -215,32 +214,6 @@ def test_only_witnesses():
         first.set_role("witness")
         first.start()
         expect_exit(first, "no voter of the cluster is a data node")
-
-
-def test_older_members():
-    with stopped() as (old, new, witness):
-        old.command += ["--raft-peer-protocol", "15"]
-        for node in (old, new, witness):
-            node.start()
-        expect_exit(witness, f"127.0.0.1:{old.address[1]} supports only 15")
-        witness.set_role("data")
-        start(witness)
-        await_ready(old, new)
-        with joining(old, "witness") as node:
-            expect_exit(node, "supports only 15")
-        stop(witness)
-        witness.set_role("witness")
-        witness.start()
-        expect_exit(witness, "This node can't be a witness")
-        witness.set_role("data")
-        start(witness)
-        with joining(new, "witness") as node:
-            await_log(node, "older or unreachable")
-            expect(len(members_of(new)), 3, "it is not admitted")
-            stop(old)
-            del old.command[-2:]
-            start(old)
-            await_ready(node)
 
 
 def test_shared_configuration():

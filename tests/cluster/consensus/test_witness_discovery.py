@@ -228,12 +228,12 @@ def unwritable_identity(node):
 def test_unwritable_feature_level():
     """A data node writes no snapshot until its file `node` has the new level, and must not appear able to."""
     cluster = web.cluster(build.SERVER, 3, witnesses=1)
-    old_level = ["--raft-peer-protocol", "21"]
+    old_level = ["--raft-peer-protocol", "24"]
     cluster.nodes[2].command += old_level
     with cluster as members:
         leader, follower, witness = by_role(members)
         for node in (leader, follower):
-            await_fact(lambda node=node: "peer protocol version 21" in node.log(), "the old level is stored")
+            await_fact(lambda node=node: "peer protocol version 24" in node.log(), "the old level is stored")
         with unwritable_identity(leader), unwritable_identity(follower):
             witness.kill()
             del witness.command[-len(old_level):]

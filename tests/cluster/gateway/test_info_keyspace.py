@@ -90,17 +90,6 @@ def test_agrees_with_dbsize():
             check(shards.is_error(client.do("INFO", "keyspace"), "-NOPERM"), "but it needs its own")
 
 
-def test_during_an_upgrade():
-    cluster = shards.Shards(build.SERVER, [1, 1], spread=True, standalone=True)
-    (first,), (second,) = cluster.groups
-    second.command += ["--raft-peer-protocol", "21"]
-    with cluster:
-        fill(first)
-        for node in (first, second):
-            with Connection(node.standalone) as client:
-                await_keyspace(client, half(node), "each node counts its own shard, and reports the rest as uncounted")
-
-
 def test_while_slots_move():
     with shards.Shards(build.SERVER, [1, 1], spread=True, standalone=True) as (first, second):
         fill(first[0])

@@ -190,23 +190,6 @@ def test_while_loading():
         await_limit([node], 901)
 
 
-def test_older_member():
-    cluster = nodes.Cluster(build.SERVER, 3)
-    cluster.nodes[2].command += ["--raft-peer-protocol", "22"]
-    with cluster as members:
-        set_limit(members[0], "900mb")
-        await_log(members[0], "maxmemory was changed on this node only")
-        await_limit(members[:1], 900)
-        await_limit(members[1:], 0)
-        del members[2].command[-2:]
-        restart(members[2:])
-        await_fact(lambda: members[0].log().count("All members support") == 2, "the upgrade ends")
-        add_megabytes(members[0], 3)
-        await_limit(members[1:], 0)
-        set_limit(members[1], "901mb")
-        await_limit(members, 901)
-
-
 def test_each_shard_has_its_own():
     with shards.Shards(build.SERVER, [1, 2]) as (first, second):
         set_limit(second[0], "900mb", "maxmemory-samples", 7)

@@ -247,20 +247,3 @@ def test_slot_migration():
         target[0].kill()
         target.restart()
         values.expect_payloads(target[0], wanted, "on the target")
-
-
-@pytest.mark.parametrize("level, kinds", [(17, values.KINDS[:4]), (22, ["suggestions"]), (22, ["topk", "tdigest"]),
-                                          (22, ["series"])])
-def test_migration_to_an_older_shard(level, kinds):
-    names, slot = [key for key in values.keys("{a}") if values.kind_of(key) in kinds], shards.key_slot("{a}")
-    with shards.Shards(build.SERVER, [1, 1], ["--raft-peer-protocol", str(level - 1)]) as (source, target):
-        source[0].kill()
-        source[0].command += ["--raft-peer-protocol", str(level)]
-        source.restart()
-        nodes.await_ok(source[0], "CONFIG SET enabled-modules all")
-        client = filled(source[0], names)
-        if shards.start_migration(source, target, (slot, slot)) == "+OK":
-            expect([job["state"] for job in shards.await_jobs(source)], ["failed"], "the migration")
-        values.add(client, names, "second")
-        values.expect_item(client, names, "first")
-        expect(target.do("DBSIZE"), 0, "the keys of the target")

@@ -13,6 +13,7 @@ from harness.checks import check, expect
 from harness.connection import Connection, request
 from harness.replicas import await_log
 from harness.waits import await_fact, wait_until
+from versions import old_releases
 
 DUMPS = pathlib.Path(references.MODULE_DUMPS.directory)
 ALL = "json bloom search timeseries vectorset"
@@ -84,9 +85,8 @@ def setting(node):
         return client.ask("CONFIG GET enabled-modules")[1]
 
 
-def restart(node, *arguments):
+def restart(node):
     node.kill()
-    node.command += arguments
     node.start()
 
 
@@ -224,13 +224,6 @@ def test_directives():
                                      ({"dump.rdb": PLAIN}, ("--loadmodule", "redisearch.so"), ALL)):
         with started(files, *arguments) as (node,):
             expect(setting(node), wanted, arguments)
-    with nodes.Cluster(build.SERVER, 1, ["--raft-peer-protocol", "16"]) as (node,):
-        expect_off(node.ask("JSON.GET doc"), "at level 16")
-        os.remove(os.path.join(node.directory, "configured"))  # as after an upgrade
-        restart(node, "--raft-peer-protocol", "17", *module)
-        await_log(node, "Without effect: loadmodule")
-        await_log(node, "peer protocol version 17")
-        expect_off(first_reply(node, "JSON.GET doc"), "after an upgrade")
 
 
 STACK_CONFIGURATION = """
@@ -273,8 +266,6 @@ def test_files_of_redis_stack():
             wanted["bf-initial-size"] = "100"  # the default, which has to override the argument
             expect([client.ask("CONFIG SET bf-initial-size 100"), client.ask("CONFIG REWRITE")], ["+OK"] * 2, title)
             text = path.read_text()
-    with nodes.Cluster(build.SERVER, 1, ["--raft-peer-protocol", "21"]) as (node,):
-        check(b"Unknown command" in node.ask("ACL SETUSER u +ft.sugget"), "a rule that older members do not know")
 
 
 def test_refused_module_lines():
@@ -289,115 +280,93 @@ def test_refused_module_lines():
         expect_no_start({}, text, *f"--{line}".split())
 
 
-def test_upgrade_during_bootstrap():
-    """The nodes that bootstrapped keep running until the last member is new enough."""
-    cluster = nodes.Cluster(build.SERVER, 3)
-    cluster.nodes[2].command += ["--raft-peer-protocol", "16"]
-    with cluster as (first, second, old):
-        with Connection(first) as client:
-            client.ask("ACL SETUSER denied on nopass ~* +@all -@json")
-            client.ask("ACL SETUSER allowed on nopass ~* +@json")
-            client.ask("ACL SETUSER reader on nopass ~* +@all -@write")
-            expect(client.do("EVAL", "return redis.pcall('JSON.GET', 'doc')", 0),
-                   "-ERR Unknown Redis command called from script", "a script at level 16")
-        expect_off(second.ask("BF.ADD filter a"), "with an older member")
-        restart(old, "--raft-peer-protocol", "17")
-        await_log(first, "peer protocol version 17")
-        nodes.await_ok(first, "SET key value")
-        expect_off(first.ask("JSON.GET doc"), "after the upgrade")
-        nodes.await_ok(first, "CONFIG SET enabled-modules all")
-        with Connection(first) as client:
-            verdicts = [client.ask(f"ACL DRYRUN {words}") == "+OK" for words in (
-                "denied JSON.GET k", "denied BF.ADD k a", "allowed JSON.GET k", "allowed GET k",
-                "reader JSON.GET k", "reader JSON.DEL k")]
-            expect(verdicts, [False, True, True, False, True, False], "users from level 16")
-            expect(client.ask("ACL SETUSER new +json.get +ts.add -@cuckoo +ft.search"), "+OK", "rules of Redis 8")
+def create_users(node, users):
+    for user, rules in users.items():
+        expect(node.do("ACL", "SETUSER", user, "~*", *rules.split()), "+OK", rules)
 
 
-def test_level_17():
-    """Everything that means "all" means JSON and filters."""
-    older = ("--raft-peer-protocol", "17")
-    document = (DUMPS / "json.rdb").read_bytes()
-    with nodes.Cluster(build.SERVER, 1) as (node,):
-        nodes.await_ok(node, "SAVE")
-        backup = pathlib.Path(node.directory, "dump.rdb").read_bytes()
-    for files, arguments in (({}, ("--enabled-modules", "all")), ({"dump.rdb": document}, ()),
-                             ({"dump.rdb": backup}, ())):
-        with started(files, *older, *arguments) as (node,):
-            expect(setting(node), OF_LEVEL_17, f"{list(files)} {arguments}")
-    with started({}, *older, "--replicaof", *Source(document).address) as (node,):
-        await_reply(node, "JSON.GET int", b"$2\r\n-5\r\n")
-        expect(setting(node), OF_LEVEL_17, "from a source")
-    with nodes.Cluster(build.SERVER, 1, ["--cluster-enabled", "yes"]) as (first,), \
-            nodes.Cluster(build.SERVER, 1,
-                          ["--cluster-enabled", "yes", "--enabled-modules", "none", *older]) as (second,):
-        nodes.await_ok(second, "CLUSTER MEET {} {}".format(*first.address))
-        expect([setting(first), setting(second)], [ALL, OF_LEVEL_17], "from a newer shard")
+def may_run(node, users, line):
+    return [user for user in users if node.do("ACL", "DRYRUN", user, *line.split()) == "+OK"]
 
 
+def store_reply(node, line):
+    """The log gets a script that stores the reply of this command."""
+    script = "return redis.call('SET', 'reply', cjson.encode(redis.pcall(unpack(ARGV))))"
+    expect(node.do("EVAL", script, 0, *line.split()), "+OK", "the script")
+
+
+def expect_stored_unknown(node):
+    check("Unknown Redis command called from script" in node.do("GET", "reply"), "the replayed script's reply")
+
+
+@old_releases.MAY_COMPILE
+def test_upgrade_from_level_16():
+    users = {"denied": "+@all -@json", "allowed": "+@json", "reader": "+@all -@write"}
+    with old_releases.cluster(16) as (node,):
+        create_users(node, users)
+        store_reply(node, "JSON.GET doc")
+        node.kill()
+        os.remove(os.path.join(node.directory, "configured"))  # Releases of that level write none.
+        node.command += ["--loadmodule", "/usr/lib/redis/modules/rejson.so"]
+        old_releases.upgrade(node)
+        await_log(node, "Without effect: loadmodule")
+        expect_off(node.ask("JSON.GET doc"), "after the upgrade")
+        expect_stored_unknown(node)
+        nodes.await_ok(node, "CONFIG SET enabled-modules all")
+        expect([may_run(node, users, line) for line in ("JSON.GET k", "JSON.DEL k", "BF.ADD k a", "GET k")],
+               [["allowed", "reader"], ["allowed"], ["denied"], ["denied", "reader"]], "users from level 16")
+        create_users(node, {"new": "+json.get +ts.add -@cuckoo +ft.search"})
+
+
+@old_releases.MAY_COMPILE
 def test_upgrade_from_level_17():
-    cluster = nodes.Cluster(build.SERVER, 3)
-    cluster.nodes[2].command += ["--raft-peer-protocol", "17"]
-    with cluster as (first, _, old), Connection(first) as client:
-        expect(setting(first), OF_LEVEL_17, "bootstrapped with an older member")
-        expect([client.ask(f"CONFIG SET enabled-modules {value}") for value in ("none", "all")], ["+OK"] * 2, "all")
-        check(client.ask("CONFIG SET enabled-modules json,bloom,search").endswith("json, bloom, all, none"), "search")
-        expect(client.ask("RAFT SET enabled-modules 7"), "-ERR enabled-modules must be between 0 and 3 inclusive", "7")
-        expect(client.do("EVAL", "return redis.pcall('FT._LIST')", 0),
-               "-ERR Unknown Redis command called from script", "a script")
-        check("upgrade all nodes" in client.ask("FT._LIST"), "the remedy")
-        restart(old, "--raft-peer-protocol", "18")
-        await_log(first, "peer protocol version 18")
-        nodes.await_ok(first, "SET key value")
-        expect(setting(first), OF_LEVEL_17, "after the upgrade")
-        expect_off(first.ask("FT._LIST"), "after the upgrade")
-        nodes.await_ok(first, "CONFIG SET enabled-modules all")
-        expect(setting(old), "json bloom search", "turned on")
+    """There, "all" means JSON and filters."""
+    with old_releases.cluster(17) as (node,):
+        for value in ("none", "all"):
+            nodes.await_ok(node, f"CONFIG SET enabled-modules {value}")
+        store_reply(node, "FT._LIST")
+        old_releases.upgrade(node)
+        expect(setting(node), OF_LEVEL_17, "after the upgrade")
+        expect_off(node.ask("FT._LIST"), "after the upgrade")
+        expect_stored_unknown(node)
+        nodes.await_ok(node, "CONFIG SET enabled-modules all")
+        expect(setting(node), ALL, "turned on")
 
 
+@old_releases.MAY_COMPILE
 def test_upgrade_from_level_18():
-    """Search is on, but FT.AGGREGATE has to stay out of the log."""
-    cluster = nodes.Cluster(build.SERVER, 3)
-    cluster.nodes[2].command += ["--raft-peer-protocol", "18"]
-    with cluster as (first, _, old), Connection(first) as client:
-        nodes.await_ok(first, "FT.CREATE i SCHEMA n NUMERIC")
-        for line in ("FT.AGGREGATE i *", "FT.CURSOR READ i 1"):
-            check("not known to all nodes" in client.ask(line), line)
-            client.ask("MULTI")
-            check("not known to all nodes" in client.ask(line), f"{line} in a transaction")
-            check(client.ask("EXEC").startswith("-EXECABORT"), "which is aborted")
-            for script in ("EVAL", "EVAL_RO"):
-                expect(client.do(script, "return redis.pcall(unpack(ARGV))", 0, *line.split()),
-                       "-ERR Unknown Redis command called from script", f"{line} in {script}")
-        restart(old, "--raft-peer-protocol", "19")
-        await_reply(first, "FT.AGGREGATE i *", b"*1\r\n:0\r\n")
+    """Search is on, but has no FT.AGGREGATE and other ACL categories. Rules for top-k have no effect yet."""
+    worker = "+@read +@write -@dangerous"
+    users = {"counter": "+@topk", "no-top-k": "+@all -@topk", "no-adding": "+@write -topk.add"}
+    with old_releases.cluster(18) as (node,):
+        nodes.await_ok(node, "FT.CREATE i SCHEMA n NUMERIC")
+        store_reply(node, "FT.AGGREGATE i *")
+        create_users(node, {**users, "stored": worker})
+        old_releases.upgrade(node)
+        expect_stored_unknown(node)
+        expect(node.do("FT.AGGREGATE", "i", "*"), [0], "FT.AGGREGATE after the upgrade")
+        expect(may_run(node, users, "TOPK.ADD k a"), ["counter"], "the rules for top-k")
+        create_users(node, {"added": worker})
+        expect(may_run(node, ["stored", "added"], "FT.ALIASDEL a"), ["stored"], "the old categories of search")
 
 
+@old_releases.MAY_COMPILE
 def test_upgrade_from_level_23():
-    """Vector sets stay unknown to the log, and rules for their commands take effect later."""
-    cluster = nodes.Cluster(build.SERVER, 3)
-    cluster.nodes[2].command += ["--raft-peer-protocol", "23"]
-    before = ALL.removesuffix(" vectorset")
+    """Vector sets are unknown to that log, and rules for their commands take effect later."""
     users = {"denied": "+@all -vsim", "allowed": "+vsim", "reader": "+@read", "limited": "+@read -vsim"}
-    with cluster as (first, _, old), Connection(first) as client:
-        expect([client.ask("CONFIG SET enabled-modules all"), setting(first)], ["+OK", before], "all")
-        check(client.ask("CONFIG SET enabled-modules vectorset").endswith("timeseries, all, none"), "its name")
-        check("upgrade all nodes" in client.ask(VADD), "the remedy")
-        expect(client.do("EVAL", "return redis.pcall(unpack(ARGV))", 0, *VADD.split()),
-               "-ERR Unknown Redis command called from script", "a script")
-        expect(client.do("RESTORE", "set", 0, VECTOR_SET), "-ERR Bad data format", "RESTORE")
-        for user, rules in users.items():
-            expect(client.ask(f"ACL SETUSER {user} ~* {rules}"), "+OK", rules)
-        restart(old, "--raft-peer-protocol", "24")
-        await_log(first, "peer protocol version 24")
-        nodes.await_ok(first, "SET key value")
-        expect(setting(first), before, "after the upgrade")
-        expect_off(client.ask(VADD), "after the upgrade")
-        check("needs the module vectorset" in client.do("RESTORE", "set", 0, VECTOR_SET), "RESTORE while it is off")
-        nodes.await_ok(first, "CONFIG SET enabled-modules all")
-        expect([client.do("RESTORE", "set", 0, VECTOR_SET), client.ask("VCARD set")], ["+OK", 1], "turned on")
-        expect([client.ask(f"ACL DRYRUN {user} VSIM set ELE e") == "+OK" for user in users],
-               [False, True, True, False], "the stored rules")
+    with old_releases.cluster(23) as (node,):
+        nodes.await_ok(node, "CONFIG SET enabled-modules all")
+        store_reply(node, VADD)
+        expect(node.do("RESTORE", "set", 0, VECTOR_SET), "-ERR Bad data format", "RESTORE")
+        create_users(node, users)
+        old_releases.upgrade(node)
+        expect(setting(node), ALL.removesuffix(" vectorset"), "after the upgrade")
+        expect_stored_unknown(node)
+        expect_off(node.ask(VADD), "after the upgrade")
+        check("needs the module vectorset" in node.do("RESTORE", "set", 0, VECTOR_SET), "RESTORE while it is off")
+        nodes.await_ok(node, "CONFIG SET enabled-modules all")
+        expect([node.do("RESTORE", "set", 0, VECTOR_SET), node.do("VCARD", "set")], ["+OK", 1], "turned on")
+        expect(may_run(node, users, "VSIM set ELE e"), ["allowed", "reader"], "the stored rules")
 
 
 def test_vector_sets_imply_no_other_module():
@@ -424,24 +393,11 @@ def test_vector_sets_imply_no_other_module():
         expect(setting(node), "bloom vectorset", "after a command of the source")
 
 
-def test_vector_sets_below_their_level():
-    dump, older = (DUMPS / "vector-sets.rdb").read_bytes(), ("--raft-peer-protocol", "23")
-    for files in ({"dump.rdb": dump}, {"appendonly.aof": encode(VADD)}):
-        expect_no_start(files, "the type vectorset, which feature level 23 lacks", *older)
-    with started({}, *older, "--replicaof", *Source(dump).address) as (node,):
-        await_log(node, 'a value of the module "vectorset": not supported by this version')
-    source = Source(PLAIN)
-    with started({}, *older, "--replicaof", *source.address) as (node,):
-        source.send(VADD)
-        await_log(node, "cannot apply: VADD set")
-
-
 def test_dumps():
     document = (DUMPS / "json.rdb").read_bytes()
     for data, count, wanted in ((PLAIN, 1, ""), (PLAIN, 3, ""), (document, 3, ALL)):
         with started({"dump.rdb": data}, count=count) as cluster:
             expect([setting(node) for node in cluster], [wanted] * count, f"{count} nodes")
-    expect_no_start({"dump.rdb": document}, "need feature level 17", "--raft-peer-protocol", "16")
 
 
 def test_backups():
@@ -494,7 +450,6 @@ def test_append_only_files():
     with started(files) as (node,):
         expect_writes(node)
         expect(node.ask("BF.EXISTS loaded a"), b":1\r\n", "LOADCHUNK")
-    expect_no_start(files, "need feature level 17", "--raft-peer-protocol", "16")
     expect_no_start({"appendonly.aof": encode("TS.INCRBY raw 1")}, "the time of the sample was not logged")
 
 

@@ -137,20 +137,6 @@ def test_moving_slot():
         expect_found(Connection(target[0]), range(count))
 
 
-def test_slot_stays_away_from_an_older_shard():
-    slot = shards.key_slot("{a}")
-    with shards.Shards(build.SERVER, [1, 1], ["--raft-peer-protocol", "23"]) as (source, target):
-        source[0].kill()
-        source[0].command += ["--raft-peer-protocol", "24"]
-        source.restart()
-        nodes.await_ok(source[0], "RAFT SET enabled-modules 31")  # CONFIG SET would wait for the older shard.
-        client = add(Connection(source[0]), range(3), "{a}")
-        if shards.start_migration(source, target, (slot, slot)) == "+OK":
-            expect([job["state"] for job in shards.await_jobs(source)], ["failed"], "the migration")
-        expect_found(add(client, [3], "{a}"), range(4), "{a}")
-        expect(target.do("DBSIZE"), 0, "the keys of the target")
-
-
 @pytest.mark.cluster(nodes=1)
 def test_backup_and_restore(cluster):
     client, admin = add(Connection(cluster[0]), range(30)), Admin.of(cluster)

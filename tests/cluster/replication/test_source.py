@@ -15,6 +15,7 @@ from harness.connection import Connection
 from harness.nodes import RedisServer
 from harness.replicas import await_log, info
 from harness.waits import PATIENCE_SECONDS, await_fact
+from versions import old_releases
 
 with_each_reference = programs.with_reference("debian", "redis_6", "redis_8", "valkey")
 
@@ -283,19 +284,21 @@ def test_directive(reference, directory, arguments):
 
 
 @with_each_reference
+@old_releases.MAY_COMPILE
 def test_leftover_bootstrap_file(reference, directory):
     """The file `bootstrap` is removed in the background, so a crash after the cut-over can leave it behind."""
     with start_source(reference) as redis:
         Connection(redis).ask("SET key 1")
         # At feature level 9 the directive cannot be applied, so the file stays.
         node = nodes.Node(build.SERVER, nodes.free_port([]), f"{directory}/node",
-                          ["--replicaof", *map(str, redis.address), "--raft-peer-protocol", "9"])
+                          ["--replicaof", *map(str, redis.address)])
+        old_releases.use_release(node, 9)
         file = pathlib.Path(node.directory, "bootstrap")
         node.start()
         await_log(node, "Ready to accept connections")
         node.kill()
         plan = file.read_bytes()
-        del node.command[-2:]
+        old_releases.use_this_build(node)
         node.start()
         await_fact(lambda: node.ask("GET key") == b"$1\r\n1\r\n", "an interrupted bootstrap still follows")
         check("is ignored" not in node.log(), "a directive that takes effect is not logged as ignored")

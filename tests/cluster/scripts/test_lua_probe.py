@@ -11,6 +11,7 @@ from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact
+from versions import old_releases
 
 pytestmark = pytest.mark.no_sanitizers
 
@@ -131,18 +132,18 @@ def test_single_node(builds):
         check(NEW.encode() not in node.ask("GET key"), "no other data is served")
 
 
-def test_unusable_record(builds):
+@old_releases.MAY_COMPILE
+@pytest.mark.parametrize("spoil", [os.remove, lambda name: os.truncate(name, 45)], ids=["missing", "truncated"])
+def test_unusable_record(builds, spoil):
     """Early releases write none."""
-    with nodes.Cluster(builds.program, 1, ["--raft-peer-protocol", "22"]) as (node,):
+    with old_releases.cluster(22) as (node,):
         store(node, "key")
-        path = os.path.join(node.directory, "lua-probe")
-        for spoil in (os.remove, lambda name: os.truncate(name, 45)):
-            node.kill()
-            spoil(path)
-            node.start()
-            await_value(node, "key", OLD)
-            node.kill()
-            check(REFUSAL in builds.refusal(node), "the record was written again")
+        node.kill()
+        spoil(os.path.join(node.directory, "lua-probe"))
+        old_releases.upgrade(node)
+        await_value(node, "key", OLD)
+        node.kill()
+        check(REFUSAL in builds.refusal(node), "the record was written again")
 
 
 def test_cluster(builds):

@@ -15,6 +15,7 @@ from harness.checks import check, expect
 from harness.connection import Connection
 from harness.process import suspend
 from harness.waits import await_fact
+from versions import old_releases
 
 pytestmark = pytest.mark.heavy
 
@@ -23,7 +24,7 @@ LIMITED = ["prlimit", f"--data={300 << 20}"]
 # Each value fits into the memory of a LIMITED node, and their sum does not.
 TOO_MUCH = f"for i = 1, 8 do redis.call('SETRANGE', 'large' .. i, {50 << 20}, 'x') end"
 # From feature level 22 on, the memory gate stops that script.
-NO_GATE = ["--raft-peer-protocol", "21"]
+BEFORE_THE_GATE = 21
 HALTED = "-CLUSTERDOWN this node is halted"
 CRASH = (["MULTI"], ["SET", "poisoned", 1], ["RAFT", "CRASH"], ["EXEC"])
 
@@ -308,22 +309,31 @@ def test_less_memory_takes_a_snapshot():
             expect(info(node, "raft_last_skipped_index"), "0", "nothing was skipped")
 
 
+def limit_memory(cluster):
+    for node in cluster:
+        node.kill()
+        node.command = [*LIMITED, *node.command]
+        node.start()
+    await_service(cluster, "with a memory limit")
+
+
 @pytest.mark.no_sanitizers
+@old_releases.MAY_COMPILE
 @pytest.mark.parametrize("count", [1, 3], ids=["one_node", "three_nodes"])
 def test_out_of_memory_is_skipped(count):
-    """No maxmemory protects these nodes."""
-    with nodes.Cluster(build.SERVER, count, NO_GATE) as cluster:
-        node = cluster[0]
-        expect(ask(node, "SET", "precious", 1), "+OK", "acknowledged")
+    """The script ends an old log, so this build must skip it before it can raise the feature level."""
+    with old_releases.cluster(BEFORE_THE_GATE, count) as cluster:
+        expect(ask(cluster[0], "SET", "precious", 1), "+OK", "acknowledged")
+        limit_memory(cluster)
+        nodes.avoid_elections(cluster)
+        node = cluster.leader()
+        expect(send(node, [["EVAL", TOO_MUCH, 0]]), None, "no reply")
         for each in cluster:
             each.kill()
-            each.command = [*LIMITED, *each.command]
+            old_releases.use_this_build(each)
         with Supervisor(cluster):
-            await_service(cluster, "with a memory limit")
-            expect(send(node, [["EVAL", TOO_MUCH, 0]]), None, "no reply")
-            await_fact(lambda node=node: ask(node, "GET", "precious") == "1", "serves again")
-            await_fact(lambda node=node: "command 'eval' of user 'default' crashed the node" in node.log(),
-                       "the skip is logged")
+            await_fact(lambda: ask(node, "GET", "precious") == "1", "serves again")
+            await_fact(lambda: "command 'eval' of user 'default' crashed the node" in node.log(), "the skip is logged")
 
 
 @pytest.mark.no_sanitizers
@@ -352,21 +362,17 @@ def test_late_record_is_skipped():
 def export(node, *arguments):
     """Under the memory limit. The number of keys, or what the export says instead."""
     file = node.directory + ".rdb"
-    result = subprocess.run([*LIMITED, node.command[node.command.index("--port") - 1], "--dir",
-                             node.directory, "--export", file, *map(str, arguments)],
+    result = subprocess.run([*LIMITED, build.SERVER, "--dir", node.directory, "--export", file, *map(str, arguments)],
                             capture_output=True, text=True, check=False)
     keys = re.match(r"Exported (\d+) keys", result.stdout)
     return int(keys[1]) if keys else result.stdout + result.stderr
 
 
 @pytest.mark.no_sanitizers
+@old_releases.MAY_COMPILE
 def test_export_skips():
-    with nodes.Cluster(build.SERVER, 1, NO_GATE) as cluster:
-        node = cluster[0]
-        node.kill()
-        node.command = [*LIMITED, *node.command]
-        node.start()
-        await_service(cluster, "with a memory limit")
+    with old_releases.cluster(BEFORE_THE_GATE) as (node,):
+        limit_memory([node])
         batch = f'SET before 1\r\nEVAL "{TOO_MUCH}" 0\r\nSET after 1\r\n'
         connection = Connection(node)
         connection.socket.sendall(batch.encode())

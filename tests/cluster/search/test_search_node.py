@@ -284,17 +284,3 @@ def test_outage_is_not_idle_time():
         leader.do("SET", "timer", 1, "PX", 500)
         wait_until(lambda: leader.do("EXISTS", "timer") == 0, "the leader has looked at the index", cluster)
         expect(leader.do("EXISTS", "k:1"), 1, "the key")
-
-
-@pytest.mark.cluster(nodes=1, arguments=["--raft-peer-protocol", "21", "--enabled-modules", "all"])
-def test_skipped_keys_during_an_upgrade(cluster):
-    """Older nodes ignore SKIPINITIALSCAN, so the command that would delete the older keys must not reach the log."""
-    with Connection(cluster[0]) as client:
-        client.ask("HSET k:old t a")
-        expect(client.ask("FT.CREATE i PREFIX 1 k: SKIPINITIALSCAN SCHEMA t TAG"), "+OK", "the index")
-        wait_until(lambda: "index has SKIPINITIALSCAN, but" in cluster[0].log(), "the warning", cluster)
-        for line in ("FT.DROPINDEX i DD", "FT.DROP i"):
-            check("use FT.DROPINDEX without DD" in client.ask(line), f"{line} is refused")
-        expect([client.ask("FT.DROPINDEX i"), client.ask("EXISTS k:old")], ["+OK", 1], "without DD")
-        client.ask(CREATE)
-        expect([client.ask("FT.DROPINDEX i DD"), client.ask("EXISTS k:old")], ["+OK", 0], "an index that skips nothing")

@@ -28,12 +28,10 @@ def other_than(cluster, node):
     return next(other for other in cluster.nodes if other is not node)
 
 
-@pytest.mark.parametrize("mode, asks_leader, arguments", [
-    pytest.param("WRITE", True, [], id="write", marks=pytest.mark.smoke),
-    pytest.param("ALL", False, [], id="all"),
-    pytest.param("WRITE", False, ["--raft-peer-protocol", "22"], id="older_level")])
-def test_ends_the_pause(mode, asks_leader, arguments):
-    with Cluster(build.SERVER, arguments=[*nodes.CALM, *arguments]) as cluster:
+@pytest.mark.parametrize("mode, asks_leader", [pytest.param("WRITE", True, id="write", marks=pytest.mark.smoke),
+                                               pytest.param("ALL", False, id="all")])
+def test_ends_the_pause(mode, asks_leader):
+    with Cluster(build.SERVER, arguments=nodes.CALM) as cluster:
         leader = cluster.settled_leader()
         follower = other_than(cluster, leader)
         with Connection(follower) as writer:

@@ -1,4 +1,4 @@
-"""The Sentinel ports of real nodes: discovery and events through failures, authentication, limits, older members."""
+"""The Sentinel ports of real nodes: discovery and events through failures, authentication and limits."""
 import contextlib
 import os
 import select
@@ -193,24 +193,6 @@ def test_only_tls():
         ask(node, "CONFIG SET port 0")
         check(ask(node.sentinel, FAILOVER).startswith("-NOPERM"), "a plain client cannot start a failover")
         check(ask(node.sentinel, "CLIENT LIST").startswith("-NOPERM"), "nor list the connections")
-
-
-def test_older_members():
-    """Two members use the previous peer protocol, in which there are no profiles."""
-    cluster = Cluster(build.SERVER)
-    new, *older = cluster.nodes
-    new.command += ["--raft-priority", "0"]
-    for node in older:
-        node.command += ["--raft-peer-protocol", "9"]
-    with cluster:
-        leader = wait_until(lambda: (found := cluster.settled_leader()) is not new and found, "an older node leads")
-        expect(ask(new.sentinel, WHERE), address_of(leader), "an older leader is named by its member address")
-        expect(ask(new.sentinel, f"SENTINEL SENTINELS {NAME}"), [], "its Sentinel port is not known")
-        leader.command[-1] = "10"
-        with cluster.restart(leader):
-            pass
-        cluster.settled_leader()
-        wait_until(lambda: len(ask(new.sentinel, f"SENTINEL SENTINELS {NAME}")) == 1, "it is known after the upgrade")
 
 
 @pytest.mark.long

@@ -10,6 +10,7 @@ from harness.checks import check, expect
 from harness.connection import Connection
 from harness.replicas import Replica
 from harness.waits import await_fact
+from versions import old_releases
 
 pytestmark = [pytest.mark.libraries, pytest.mark.no_sanitizers]
 
@@ -183,17 +184,12 @@ def test_forgotten_shard():
         check(logs_in(other[0], "ann", "a"), "it gets the change when it returns")
 
 
+@old_releases.MAY_COMPILE
 def test_upgrade_and_unify():
-    with shards.Shards(build.SERVER, [1, 1], ["--raft-peer-protocol", "18"], spread=True) as groups:
+    with shards.Shards(old_releases.server(), [1, 1], old_releases.held_at(18), spread=True) as groups:
         first, second = groups
         expect(second.do("ACL", "SETUSER", "bob", "on", ">b"), "+OK", "a user of one shard")
-        check("feature level 19" in second.do("CLUSTER", "UNIFY"), "UNIFY needs the upgrade")
-        for group in groups:
-            (node,) = group
-            node.kill()
-            at = node.command.index("--raft-peer-protocol")
-            del node.command[at:at + 2]
-            group.restart()
+        old_releases.upgrade(*first, *second)
         await_fact(lambda: cluster_info(first[0], "cluster_catalog") == "apart", "they are apart")
         expect(first.do("ACL", "SETUSER", "ann", "on", ">a"), "+OK", "a change")
         check(not logs_in(second[0], "ann", "a") and not logs_in(first[0], "bob", "b"), "each keeps its own")

@@ -283,12 +283,6 @@ def forget(a, b, c):
     expect_info(a[0], {"cluster_enabled": "0"})
 
 
-def test_older_level():
-    with nodes.Cluster(build.SERVER, 1, [*ARGUMENTS, "--raft-peer-protocol", "11"]) as (node,):
-        for line in ("MIGRATESLOTS SLOTSRANGE 0 1 NODE x", "CANCELSLOTMIGRATIONS", "FORGET x"):
-            expect_error(do(node, "CLUSTER", *line.split()), "needs feature level 12")
-
-
 @pytest.mark.long
 @pytest.mark.http
 def test_migrations_and_removal(groups):

@@ -18,9 +18,9 @@ FILL = "for i = 1, ARGV[1] do redis.call('SET', 'key:' .. i, string.rep('x', 100
 
 
 @contextlib.contextmanager
-def cache(policy, share, *arguments):
+def cache(policy, share):
     """Yields a shard with a few keys and with free memory for this share of all keys, and a shard with the others."""
-    arguments = ["--cluster-migration-pace", "100", "--maxmemory-policy", policy, *arguments]
+    arguments = ["--cluster-migration-pace", "100", "--maxmemory-policy", policy]
     with shards.Shards(build.SERVER, [1, 1], arguments, meet=False) as (small, large):
         with Connection(large.leader()) as connection:
             before = connection.counted_memory()
@@ -88,14 +88,6 @@ def test_drain_that_just_fits():
         status = await_goal(small)
         expect((status["state"], status["reason"], status["evicted_keys"], lost_keys(small)), ("done", "", 0, 0),
                "the result")
-
-
-def test_before_feature_level_22():
-    """The option is accepted and nothing new is logged, so that older nodes could take part."""
-    with cache("allkeys-lru", 0.75, "--raft-peer-protocol", "21") as (small, large):
-        expect(small.do("CLUSTER", "DRAIN", shard_id(large), "EVICT"), "+OK", "CLUSTER DRAIN")
-        status = await_goal(small)
-        expect((status["state"], status["evicted_keys"]), ("done", 0), "the result")
 
 
 def test_migrateslots():

@@ -17,12 +17,10 @@ from harness.process import die_with_parent, suspend
 from harness.shard_peer import Peer, frame
 from harness.shards import SECRET, Group, Shards, await_agreement, do
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
-from versions import old_releases
 
 CERTIFICATES = build.ROOT / "scripts/certificates"
 ON = ["--cluster-enabled", "yes"]
 WITH_SECRET = ["--raft-secret", SECRET]
-LEVEL_11 = ["--raft-peer-protocol", "11"]
 CONNECTIONS_MAX = 256
 IDLE_SECONDS = 120
 FAILURE_LINE = "no connection to another shard's node"
@@ -82,24 +80,21 @@ def test_arguments_as_in_redis():
 
 @pytest.mark.no_sanitizers
 def test_arguments():
-    with single_nodes(build.SERVER, ON, ON + LEVEL_11) as (node, old):
-        expect_error(do(node, "CLUSTER", "MEET", "h" * 256, old.address[1]), "Invalid node address")
-        expect_error(meet(old, node), "needs feature level 12")
-        check(not peer_port_is_open(old.address), "no peer port below feature level 12")
+    with single_nodes(build.SERVER, ON, ON) as (node, other):
+        expect_error(do(node, "CLUSTER", "MEET", "h" * 256, other.address[1]), "Invalid node address")
         with contextlib.closing(Connection(node)) as client:
             client.do("MULTI")
-            client.do("CLUSTER", "MEET", *old.address)
+            client.do("CLUSTER", "MEET", *other.address)
             expect(client.do("EXEC"), ["-ERR CLUSTER MEET is not allowed in a transaction"], "inside MULTI")
 
 
 @pytest.mark.smoke
 def test_refusals():
-    with single_nodes(build.SERVER, ON + WITH_SECRET, [*ON, "--raft-secret", "another"], WITH_SECRET,
-                      ON + WITH_SECRET + LEVEL_11) as (node, stranger, standalone, old):
+    with single_nodes(build.SERVER, ON + WITH_SECRET, [*ON, "--raft-secret", "another"],
+                      WITH_SECRET) as (node, stranger, standalone):
         for _ in range(3):
             expect_error(meet(node, stranger), "has a different raft-secret")
         expect(node.log().count("has a different raft-secret"), 1, "log lines about the secret")
-        expect_error(meet(node, old), "remove raft-peer-protocol")
         expect_error(meet(node, node), "own")
         expect_error(meet(standalone, node), "cluster support disabled")
         expect_error(meet(node, standalone), "is not in cluster mode")
@@ -109,15 +104,6 @@ def test_refusals():
         do(node, "DEL", "key")
         expect(meet(node, standalone), "+OK", "MEET when all causes are gone")
         await_agreement([Group([standalone]), Group([node])])
-
-        address = "127.0.0.1", nodes.free_port([])
-        with socket.create_server(shard_peer.peer_address(address)) as listener, \
-                contextlib.closing(Connection(stranger)) as client:
-            client.send("CLUSTER", "MEET", *address)
-            with Peer(listener.accept()[0]) as peer:
-                expect(peer.read()[0], shard_peer.HELLO, "the first frame")
-                peer.send(frame(shard_peer.REFUSAL, b"requested an unknown type of connection"))
-                expect_error(client.read(), "0.11 or older")
 
 
 @pytest.mark.no_sanitizers
@@ -260,7 +246,7 @@ def test_bad_input():
             identity = peer.prove(SECRET)
         as_member = {"node_id": int(info_field(member, "raft_node_id")), "identity": identity}
         joining = shard_peer.introduction(("127.0.0.1", nodes.free_port([])), node.address)
-        inputs = [frame(kind, joining) for kind in range(16)]
+        inputs = [frame(kind, joining) for kind in range(16) if kind != shard_peer.PING]
         inputs += [b"\xff" * 64, shard_peer.message(b"text")[:-1] + b"?", frame(shard_peer.MESSAGE, b"")]
         for data in inputs:
             with connect(**as_member) as peer:
@@ -343,15 +329,6 @@ def test_idle():
         incoming.socket.close()
         await_fact(lambda: sockets() == 0, "no connection is left")
         expect_error(meet(node, node), "own")
-
-
-@pytest.mark.long
-@pytest.mark.no_sanitizers
-def test_release():
-    release = old_releases.server("5f36367")
-    with single_nodes(build.SERVER, ON + WITH_SECRET) as (node,), single_nodes(release, ON + WITH_SECRET) as (old,):
-        expect_error(meet(node, old), "0.11 or older")
-        expect(do(old, "SET", "key", "value"), "+OK", "the old node serves")
 
 
 NEAR, FAR = "192.0.2.1", "192.0.2.2"

@@ -6,6 +6,7 @@ import pytest
 from harness import build, nodes, shards, web
 from harness.checks import check, expect
 from harness.waits import await_fact
+from versions import old_releases
 
 pytestmark = [pytest.mark.no_sanitizers, pytest.mark.http]
 
@@ -13,9 +14,9 @@ ARGUMENTS = ["--cluster-enabled", "yes", "--raft-secret", shards.SECRET]
 
 
 @contextlib.contextmanager
-def group(count, *arguments):
+def group(count, *arguments, program=build.SERVER):
     """Unlike nodes.Cluster it awaits no write, which a group without the slots would refuse."""
-    cluster = web.cluster(build.SERVER, count, [*ARGUMENTS, *arguments])
+    cluster = web.cluster(program, count, [*ARGUMENTS, *arguments])
     with contextlib.ExitStack() as stack:
         stack.push(cluster)
         members = shards.Group(cluster.nodes)
@@ -94,19 +95,16 @@ def test_vacant_slots_and_goal():
             await_fact(lambda: web.status(b[0])["cluster"]["rebalance"] == "done", "the status has the goal")
 
 
-def test_older_shard():
-    with group(1) as a, group(1, "--raft-peer-protocol", "18") as b:
+@old_releases.MAY_COMPILE
+def test_separate_catalogs():
+    """Below feature level 19, each shard has its own users."""
+    release, held = old_releases.server(), old_releases.held_at(18)
+    with group(1, *held, program=release) as a, group(1, *held, program=release) as b:
         shards.meet(b, a)
+        shards.await_agreement([a, b])
         name = b.do("CLUSTER", "MYSHARDID")
-        await_shard(a[0], name, figures="none", is_older=True, catalog="apart", condition="up")
-        await_metrics(a[0], {f'hamok_shard_keys{{shard_id="{name}"}}': None,
-                             f'hamok_shard_slots{{shard_id="{name}"}}': 0})
-        await_summary(a[0], "Healthy")
-
         expect(b.do("ACL", "SETUSER", "private"), "+OK", "a user of one shard")
-        b[0].kill()
-        b[0].command += ["--raft-peer-protocol", "19"]
-        b.restart()
+        old_releases.upgrade(*a, *b)
         await_summary(a[0], "separate users, functions and settings")
         await_fact(lambda: a.do("CLUSTER", "UNIFY") == "+OK", "CLUSTER UNIFY")
         await_shard(a[0], name, figures="current", catalog="shared")

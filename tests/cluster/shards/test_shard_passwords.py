@@ -8,7 +8,6 @@ from harness.checks import check, expect
 from harness.connection import Connection
 from harness.shards import Shards
 from harness.waits import await_fact
-from versions import old_releases
 
 pytestmark = pytest.mark.no_sanitizers
 
@@ -33,38 +32,22 @@ CASES = [
     ([], [PASSWORD, "CONFIG SET maxmemory-policy allkeys-lru"], "+OK", "users, settings"),
     ([("FUNCTION", "LOAD", LIBRARY)], [], "+OK", "functions"),
 ]
-OLD_GROUP_CASES = [([], [], "+OK", None), ([PASSWORD], [PASSWORD], "upgrade this group to 0.13", None)]
-OLD_CLUSTER_CASES = [([PASSWORD], [PASSWORD], "+OK", None), ([PASSWORD], [], "upgrade that group to 0.13", None),
-                     ([], [], "upgrade that group to 0.13", None)]
 
 
 @contextlib.contextmanager
-def prepared(server, commands):
+def prepared(commands):
     """A single node, and a connection that stays logged in."""
-    with Shards(server, [1]) as ((node,),), contextlib.closing(Connection(node)) as connection:
+    with Shards(build.SERVER, [1]) as ((node,),), contextlib.closing(Connection(node)) as connection:
         for command in commands:
             reply = connection.do(*(command.split() if isinstance(command, str) else command))
             check(not reply.startswith("-"), f"{command}: {reply}")
         yield node, connection
 
 
-def run_cases(cluster_server, new_server, cases):
-    for of_cluster, of_new, wanted, replaced in cases:
-        title = f"{of_cluster} and {of_new}"
-        with prepared(cluster_server, of_cluster) as (known, _), prepared(new_server, of_new) as (node, new):
-            reply = new.do("CLUSTER", "MEET", *known.address)
-            check(wanted in reply, f"{title}: {reply}")
-            expect(len(new.ask("CLUSTER SHARDS")), 2 if wanted == "+OK" else 1, f"{title}: shards")
-            if replaced is None:
-                check(NOTICE not in node.log(), f"{title}: no notice")
-            else:
-                await_fact(lambda: f"takes over the cluster's {replaced}\n" in node.log(), f"{title}: the notice")
-
-
 @pytest.mark.smoke
 def test_joined_shards():
     """The guard applies only to joining, which includes the return of a forgotten shard."""
-    with prepared(build.SERVER, []) as (known, first), prepared(build.SERVER, []) as (_, second):
+    with prepared([]) as (known, first), prepared([]) as (_, second):
         meet = ("CLUSTER", "MEET", *known.address)
         own_id, other_id = first.ask("CLUSTER MYID"), second.ask("CLUSTER MYID")
         expect(second.do(*meet), "+OK", "MEET")
@@ -83,7 +66,7 @@ def test_joined_shards():
 
 def test_own_password():
     """requirepass in the file of a cluster without a password protects only that node."""
-    with prepared(build.SERVER, []) as (known, _), prepared(build.SERVER, []) as (_, new):
+    with prepared([]) as (known, _), prepared([]) as (_, new):
         known.kill()
         known.command += ["--requirepass", "pw"]
         known.start()
@@ -93,14 +76,13 @@ def test_own_password():
 
 @pytest.mark.long
 def test_meet():
-    run_cases(build.SERVER, build.SERVER, CASES)
-
-
-@pytest.mark.long
-def test_old_group():
-    run_cases(build.SERVER, old_releases.server("6e87958"), OLD_GROUP_CASES)
-
-
-@pytest.mark.long
-def test_old_cluster():
-    run_cases(old_releases.server("6e87958"), build.SERVER, OLD_CLUSTER_CASES)
+    for of_cluster, of_new, wanted, replaced in CASES:
+        title = f"{of_cluster} and {of_new}"
+        with prepared(of_cluster) as (known, _), prepared(of_new) as (node, new):
+            reply = new.do("CLUSTER", "MEET", *known.address)
+            check(wanted in reply, f"{title}: {reply}")
+            expect(len(new.ask("CLUSTER SHARDS")), 2 if wanted == "+OK" else 1, f"{title}: shards")
+            if replaced is None:
+                check(NOTICE not in node.log(), f"{title}: no notice")
+            else:
+                await_fact(lambda: f"takes over the cluster's {replaced}\n" in node.log(), f"{title}: the notice")

@@ -327,7 +327,7 @@ def test_copy_of_the_directory(command, how):
 @pytest.mark.parametrize("how", ["kill", "stop"])
 def test_directory_of_0_24(foreign, how):
     """It has accepted a dump that arrived while it ran."""
-    node = single(program=old_releases.server("7965ca1"))
+    node = single(program=old_releases.server())
     saved(node, "saved")
     path(node).write_bytes(foreign)
     await_fact(lambda: node.do("INCR", "n") and any(log.stat().st_mtime_ns > path(node).stat().st_ctime_ns

@@ -202,8 +202,6 @@ def test_full_sync_of_a_newer_server(server, version):
         await_fact(lambda: b"source_state:streaming" in node.ask("INFO replication"), "the full sync ends")
         sides = contents.read(contents.Client(node.address)), contents.load(recording / "dump.json")
         expect(contents.differences(*map(contents.without_idempotence, sides)), [], "the differences")
-    with started({}, *source.directive, "--raft-peer-protocol", "23") as node:
-        await_log(node, f"RDB version {version} of")
 
 
 def test_indexes():
@@ -220,10 +218,6 @@ def test_indexes():
             expect(values.indexes(client), ["a", "full", "plain", "vectors"], f"the indexes of {title}")
             expect([values.definition(client, alias)[1] for alias in ("current", "one")], ["+full", "+a"], "aliases")
     expect_refusal(as_dump(lacking), ['"words" uses PHONETIC', "--drop-modules"])
-    for form in (as_dump, as_aof):
-        expect_refusal(form(dump), ["feature level 18"], "--raft-peer-protocol", "17")
-    with started({}, *Source(dump).directive, "--raft-peer-protocol", "17") as node:
-        await_log(node, 'data of the module "ft_index0": not supported by this version')
     printed, output = convert(lacking, "--keep-modules", "json", "--drop-modules")
     check(printed.startswith('Dropped the search index "words": it uses PHONETIC') and output == convert(rdb())[1],
           printed)
@@ -242,10 +236,6 @@ def test_suggestions():
         with started(files, *arguments) as node:
             await_key(node, title)
             expect(Connection(node).ask("FT.SUGGET complete h"), ["Hand", "hat"], title)
-    for form in (as_dump, as_aof):
-        expect_refusal(form(dump), ["trietype0, which feature level 21 lacks"], "--raft-peer-protocol", "21")
-    with started({}, *Source(dump).directive, "--raft-peer-protocol", "21") as node:
-        await_log(node, 'a value of the module "trietype0": not supported by this version')
     check(b"hat\0" in convert(dump, "--keep-modules", "search")[1], "a conversion keeps them on request")
 
 

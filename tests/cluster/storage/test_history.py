@@ -448,17 +448,22 @@ def fill_small_volume():
 
 @pytest.mark.long
 @old_releases.MAY_COMPILE
-def test_rollback():
-    old_program = old_releases.server("e04cd96")
-    with nodes.Cluster(build.SERVER, 1, [*WITH_HISTORY, "--raft-peer-protocol", "9"]) as (node,):
+def test_gap_of_an_older_release():
+    """A release before the history, which a node was rolled back to, has left the folder as it was."""
+    with old_releases.cluster(9, 1, WITH_HISTORY) as (node,):
         before = add_key(Connection(node), 0)
         compact(node)
-        new_command = node.command
-        node.command = [old_program, *(word for word in new_command[1:] if word not in WITH_HISTORY[:2])]
+        node.kill()
+        history, command = pathlib.Path(node.directory, "raft-history"), node.command
+        set_aside = history.rename(node.directory + ".history")
+        node.command = [word for word in command if word not in WITH_HISTORY[:2]]
         add_key(restart(node), 1)
         compact(node)
-        node.command = new_command
-        client = restart(node)
+        node.kill()
+        set_aside.rename(history)
+        node.command = command
+        old_releases.upgrade(node)
+        client = Connection(node)
         after = add_key(client, 2)
         compact(node)
         await_fact(lambda: figure(client, "raft_history_gaps") == 1, "the rollback left a gap")

@@ -174,8 +174,6 @@ def sync_and_cut_over(source, cluster, title):
 @pytest.mark.parametrize("directive, lines", [("replicaof", []), ("slaveof", ["appendonly yes"])], ids=["dump", "aof"])
 def test_single_replica(reference, directive, lines):
     with stopped_replica(reference, directive, *lines) as (source, replica):
-        expect_refusal(swap(replica, "--raft-peer-protocol", "9"), ["can't follow", "#replace-a-replica"],
-                       "below the feature level of replication")
         before = files_in(replica.directory)
         with running(swap(replica)) as node:
             expect_stale_replica([node], directive)

@@ -31,6 +31,11 @@ def write(node, mebibytes):
             expect(client.do("SET", "large", VALUE), "+OK", "SET")
 
 
+def await_log_below(node, mebibytes):
+    for limit in range(900, mebibytes - 1, -10):  # Each step has its own timeout.
+        await_fact(lambda limit=limit: sum(sizes(node, "log-*")) < limit * MIB, f"the log is below {limit} MiB")
+
+
 @pytest.mark.smoke
 def test_a_short_burst_leaves_small_log_files():
     with nodes.Cluster(build.SERVER, 1) as (node,):
@@ -87,25 +92,24 @@ def test_a_flush_can_be_undone_after_the_write_rate_has_fallen():
 def test_the_log_of_a_burst_is_released_afterwards():
     with nodes.Cluster(build.SERVER, 1, ["--save", ""]) as (node,):
         write(node, 300)
-        for limit in range(900, 140, -10):  # Each step has its own timeout.
-            await_fact(lambda limit=limit: sum(sizes(node, "log-*")) < limit * MIB, f"the log is below {limit} MiB")
+        await_log_below(node, 150)
 
 
 @pytest.mark.long
 @old_releases.MAY_COMPILE
 def test_an_upgrade_releases_spares_and_the_release_opens_them_again():
-    release = old_releases.server("74968c4")
+    release = old_releases.server()
     with nodes.Cluster(release, 3, nodes.CALM, on_disk=True) as members:
-        write(members.leader(), 20)
         node = members.follower()
-        await_fact(lambda: sum(sizes(node, "log-*[0-9]")) > 400 * MIB, "the release prepares its spares")
+        await_fact(lambda: write(members.leader(), 20) or sum(sizes(node, "log-*[0-9]")) > 400 * MIB,
+                   "the release prepares its spares")
         for program in (build.SERVER, release):
             node.kill()
             node.command[0] = os.fspath(program)
             node.start()
             nodes.wait_until_served(members)
             if program == build.SERVER:
-                await_fact(lambda: sum(sizes(node, "log-*")) < 120 * MIB, "the spares shrink")
+                await_log_below(node, 120)
             write(members.leader(), 30)
             check(nodes.equal_states(members), "all nodes have the same data")
         check("corrupt" not in node.log(), "both versions find the log intact")

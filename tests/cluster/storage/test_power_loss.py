@@ -76,7 +76,7 @@ def test_power_loss_under_release_24(value):
     """That release followed appendfsync."""
     node = single_node("--appendonly", "yes", "--appendfsync", value)
     program = node.command.index(build.SERVER)
-    node.command[program] = old_releases.server("7965ca1")
+    node.command[program] = old_releases.server()
     client = start(node)
     saved = write_unsynced(client)
     expect(client.ask("SAVE"), "+OK", "SAVE")
@@ -155,18 +155,21 @@ def test_power_loss_after_config_rewrite(tmp_path):
     expect((accepts(node, "new"), accepts(node, "old")), (True, False), "the passwords that work")
 
 
+@old_releases.MAY_COMPILE
 @pytest.mark.parametrize("arguments", [UNSYNCED, ["--appendonly", "yes", "--appendfsync", "everysec"]],
                          ids=["raft-fsync", "appendfsync"])
 def test_snapshot_that_release_22_left_ahead_of_the_log(tmp_path, arguments):
-    node = single_node(*UNSYNCED, "--raft-peer-protocol", "22")
+    node = single_node()
+    old_releases.use_release(node, 22)
     client = start(node)
-    expect(client.ask("WAITAOF 1 0 0"), [1, 0], "the log is synced")
+    expect(client.ask("SET synced 1"), "+OK", "the last write that the log keeps")
     first = shutil.copy(pathlib.Path(node.directory, "log-0000000001"), tmp_path)
     count = write_unsynced(client)
     expect(client.ask("SAVE"), "+OK", "SAVE")
     lose_power(node)
     shutil.copy(first, node.directory)
-    node.command[-4:] = arguments
+    old_releases.use_this_build(node)
+    node.command += arguments
     client = start(node)
     check("snapshot.rdb is ahead of the log" in node.log(), "the warning")
     expect(client.ask("GET counter"), count, "the saved writes")

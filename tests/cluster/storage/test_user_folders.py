@@ -144,9 +144,10 @@ FIRST_START = ["--raft-fsync", "no", "--requirepass", "", "--maxmemory", "1gb", 
 
 
 @pytest.mark.parametrize("seed", [None, "dump.rdb", "restore.rdb"])
-@pytest.mark.parametrize("release", [None, "d04f3b0"])
-def test_interrupted_first_start(release, seed):
-    program = build.SERVER if release is None else old_releases.server(release)
+@pytest.mark.parametrize("by_release", [False, True], ids=["this_build", "last_release"])
+@old_releases.MAY_COMPILE
+def test_interrupted_first_start(by_release, seed):
+    program = old_releases.server() if by_release else build.SERVER
     node = new_node(*FIRST_START)
     for step in range(1, 100):
         empty(node)

@@ -1,2 +1,3 @@
-executable('stored_digest', 'digest.c', dependencies: [replica, founding, cluster_fixtures, fast_link],
-  override_options: quickly)
+executable('stored_digest', 'digest.c', dependencies: [server, fast_link], override_options: quickly)
+executable('print_commands', 'recording/print_commands.c', dependencies: [generator, fast_link],
+  override_options: quickly, build_by_default: false)

@@ -3,6 +3,8 @@ nodes show of their data, as text."""
 import hashlib
 import functools
 import os
+import pathlib
+import re
 import shutil
 import socket
 import struct
@@ -13,12 +15,15 @@ import time
 import redis
 
 from harness import nodes, scope
+from harness.checks import check
 from harness.waits import wait_until
 from versions import released
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 # Each kind, and the feature level from which releases have it.
 KINDS = {"log": 3, "snapshot": 3, "killed": 3, "imported": 3, "cluster": 3, "witness": 16}
+# A name ends with a level if raft-peer-protocol held the release at it.
+NAME = re.compile(r"(?P<release>\w+)/(?P<kind>[a-z-]+)(?:-(?P<level>\d+))?")
 STORED = os.path.join(HERE, "stored")
 PATIENCE_SECONDS = 60
 DATABASES = 16
@@ -76,15 +81,27 @@ CORRECTED = {
     # A stem counts with a fifth of its field's weight.
     "[3] 1 product:13 3.4776271276855995": "[3] 1 product:13 3.3476620281028917",
 }
+DEADLINE = re.compile(r"(\w+ \w+ )(\d+)( .*)")  # type and encoding, deadline, value
+SEARCH_RULE = re.compile(r"[+-]ft\.\w+")
+A_DAY_MS = 86400000
 
 
 def names_of(release):
     return [f"{release}/{kind}" for kind, since in KINDS.items() if since <= released.LEVELS[release]]
 
 
+def all_names():
+    return sorted(f"{path.parent.name}/{path.stem}" for path in pathlib.Path(STORED).glob("*/*.state"))
+
+
+def kind_of(name):
+    return NAME.fullmatch(name)["kind"]
+
+
 def level_of(name):
-    """What the release spoke that wrote this directory."""
-    return released.LEVELS[name.split("/")[0]]
+    """The feature level at which the directory was written."""
+    parts = NAME.fullmatch(name)
+    return int(parts["level"] or released.LEVELS[parts["release"]])
 
 
 # --- archives ------------------------------------------------------------------------------------
@@ -109,9 +126,20 @@ def pack(directory, name):
 
 
 def unpack(name, directory):
+    """Segments are mostly zeros, which become holes."""
+    zeros = bytes(1 << 18)
     with tarfile.open(archive_path(name)) as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # Python 3.12 warns without one.
-        archive.extractall(directory)
+        for entry in archive:
+            path = os.path.join(directory, entry.name)
+            os.makedirs(os.path.dirname(path), exist_ok=True)
+            with archive.extractfile(entry) as content, open(path, "wb") as file:
+                os.chmod(path, entry.mode)
+                while piece := content.read(len(zeros)):
+                    if piece == zeros:
+                        file.seek(len(piece), os.SEEK_CUR)
+                    else:
+                        file.write(piece)
+                file.truncate()
 
 
 # --- nodes ---------------------------------------------------------------------------------------
@@ -150,8 +178,8 @@ class Node(nodes.Node):
         self.connection.send_packed_command(self.connection.pack_commands(commands))
         return [self.connection.read_response() for _ in commands]
 
-    def info(self, field):
-        for line in self.do("INFO", "raft").split(b"\r\n"):
+    def info(self, field, section="raft"):
+        for line in self.do("INFO", section).split(b"\r\n"):
             if line.startswith(field.encode() + b":"):
                 return line.split(b":", 1)[1].decode()
         return None
@@ -220,16 +248,16 @@ def is_free(address):
 class Copy:
     """`with Copy(NAME, program) as copy:` unpacks an archive; copy.start() starts its nodes."""
 
-    def __init__(self, name, program):
+    def __init__(self, name, program, arguments=()):
         self.root = scope.directory()
         self.directory = os.path.join(self.root, os.path.basename(name))
         unpack(name, self.directory)
         places = [place for place in range(len(CLUSTER_HOSTS))
                   if os.path.isdir(os.path.join(self.directory, f"node{place + 1}"))]
         if places:
-            self.nodes = [member(program, self.directory, place) for place in places]
+            self.nodes = [member(program, self.directory, place, *arguments) for place in places]
         else:
-            self.nodes = [Node(program, nodes.free_port([]), self.directory)]
+            self.nodes = [Node(program, nodes.free_port([]), self.directory, arguments)]
         if os.path.basename(name) == "witness":
             self.nodes[WITNESS_PLACE].set_role("witness")
         self.data_nodes = [node for node in self.nodes if not node.is_witness]
@@ -251,11 +279,23 @@ class Copy:
         for node in self.nodes:
             node.await_serving()
 
-    def digests(self, tool):
-        """What the directories hold before anybody writes: {directory: "index rolling full"}."""
-        return {os.path.relpath(node.directory, self.root):
-                subprocess.run([tool, node.directory], capture_output=True, text=True,
-                               check=True).stdout.strip() for node in self.nodes}
+
+def data_directories(name, root):
+    """Unpacks an archive, and returns the directories of its nodes, relative to `root`."""
+    unpack(name, os.path.join(root, os.path.basename(name)))
+    return sorted(str(path.parent.relative_to(root)) for path in pathlib.Path(root).rglob("node"))
+
+
+def digest_options(name):
+    return ["--basic"] if kind_of(name) in KINDS else []
+
+
+def replay(name, tool):
+    """What digest.c prints for the directories of a recording: {directory: "index rolling full"}."""
+    with scope.opened():
+        root = scope.directory()
+        return {directory: subprocess.check_output([tool, directory, *digest_options(name)], cwd=root, text=True).strip()
+                for directory in data_directories(name, root)}
 
 
 # --- a picture of the data -----------------------------------------------------------------------
@@ -349,6 +389,11 @@ def search_picture(node):
 
 def picture(node, level):
     """What clients see of what there was at this level, a line each: {what: value}."""
+    return {**catalog_picture(node, level), **(dict(search_picture(node)) if level >= 18 else {}), **keys_picture(node)}
+
+
+def catalog_picture(node, level):
+    """Settings, functions and users."""
     seen = {}
     for name in (name for since, names in SETTINGS.items() if since <= level for name in names):
         seen[f"setting {name}"] = node.do("CONFIG", "GET", name)[1].decode()
@@ -358,9 +403,12 @@ def picture(node, level):
         for line in node.do("ACL", "LIST"):
             seen["user " + line.split()[1].decode()] = line.decode()
         seen.pop(f"user {SEARCHER}", None)
-    if level >= 18:
-        seen.update(search_picture(node))
-    for db in range(DATABASES):
+    return seen
+
+
+def keys_picture(node, databases=DATABASES):
+    seen = {}
+    for db in range(databases):
         node.do("SELECT", db)
         keys = sorted(node.do("KEYS", "*"))
         columns = [node.do_all([(*words, key) for key in keys])
@@ -370,6 +418,24 @@ def picture(node, level):
             seen[what] = " ".join([kind.decode(), encoding.decode(), str(expiry), value_text(READERS[kind](node, key))])
     node.do("SELECT", 0)
     return seen
+
+
+def is_same(was, now):
+    """A deadline may move by a little: the clock is corrected while this runs. A user may gain rules for search
+    commands, which keep its rights although their categories have changed; test_stored.py checks those."""
+    if was and now and was.startswith("user "):
+        now = " ".join(rule for rule in now.split(" ") if rule in was.split(" ") or not SEARCH_RULE.fullmatch(rule))
+    one, other = (DEADLINE.fullmatch(value or "") for value in (was, now))
+    if was == now or one is None or other is None:
+        return was == now
+    return (one[1], one[3]) == (other[1], other[3]) and abs(int(one[2]) - int(other[2])) < A_DAY_MS
+
+
+def compare(what, expected, seen):
+    different = [f"{name}: was {expected.get(name)}, is {seen.get(name)}"
+                 for name in {**expected, **seen}
+                 if not is_same(expected.get(name), seen.get(name))]
+    check(not different, what + "".join("\n    " + line for line in different[:20]))
 
 
 def read_state(name):

@@ -1,7 +1,7 @@
 """What the released versions stored opens: on a copy of each recorded directory this build finds
-the recorded state (by digests, before it writes a word, and as clients see it), goes on writing,
-and has all of it after a restart from its log, and from a snapshot of its own. An export of
-the directory has the same keys, and a recovery from it the same state."""
+the recorded state, as clients see it, goes on writing, and has all of it after a restart from its
+log, and from a snapshot of its own. An export of the directory has the same keys, and a recovery
+from it the same state."""
 import itertools
 import os
 import re
@@ -14,6 +14,7 @@ import pytest
 from harness import build
 from harness.checks import check
 from versions import released, stored
+from versions.stored import compare
 
 pytestmark = [pytest.mark.full, pytest.mark.heavy, pytest.mark.starts_first]
 
@@ -72,29 +73,8 @@ STEPS = {3: GOES_ON, 4: SINCE_LEVEL_4, 17: SINCE_LEVEL_17, 18: SINCE_LEVEL_18}
 # The users of level 18 whose rules deny these commands, which come with level 19.
 DENIED_USERS = (stored.SEARCHER, "no-reports")
 DENIED_COMMANDS = (("FT.AGGREGATE", "shop", "*"), ("FT.CURSOR", "READ", "shop", 1))
-DEADLINE = re.compile(r"(\w+ \w+ )(\d+)( .*)")  # type and encoding, deadline, value
-SEARCH_RULE = re.compile(r"[+-]ft\.\w+")
 # What users of levels 18 to 21 could run through categories that these commands no longer have.
 KEPT_RIGHTS = (("idle", "FT._LIST"), ("worker", "FT.CREATE", "new", "PREFIX", 1, "job:", "SCHEMA", "t", "TAG"))
-A_DAY_MS = 86400000
-
-
-def is_same(was, now):
-    """A deadline may move by a little: the clock is corrected while this runs. A user may gain rules for search
-    commands, which keep its rights although their categories have changed; go_on() checks those."""
-    if was and now and was.startswith("user "):
-        now = " ".join(rule for rule in now.split(" ") if rule in was.split(" ") or not SEARCH_RULE.fullmatch(rule))
-    one, other = (DEADLINE.fullmatch(value or "") for value in (was, now))
-    if was == now or one is None or other is None:
-        return was == now
-    return (one[1], one[3]) == (other[1], other[3]) and abs(int(one[2]) - int(other[2])) < A_DAY_MS
-
-
-def compare(what, expected, seen):
-    different = [f"{name}: was {expected.get(name)}, is {seen.get(name)}"
-                 for name in {**expected, **seen}
-                 if not is_same(expected.get(name), seen.get(name))]
-    check(not different, what + "".join("\n    " + line for line in different[:20]))
 
 
 def go_on(name, node):
@@ -161,10 +141,9 @@ def recover(name, copy, expected):
 
 
 def open_and_use(name):
-    digests, expected = stored.read_state(name)
+    _, expected = stored.read_state(name)
     level = stored.level_of(name)
     with stored.Copy(name, build.SERVER) as copy:
-        compare(f"{name}: digests", digests, copy.digests(build.program("versions/stored_digest")))
         export(name, copy, expected)
         if os.path.basename(name) in ("cluster", "killed", "witness"):
             recover(name, copy, expected)

@@ -15,9 +15,9 @@ VECTORS = ("VADD {}vectors VALUES 3 ITEM 1 2 eITEM SETATTR {\"n\":ITEM}", "VADD 
 MODULE_KEYS = module_values.keys()[:len(module_values.KINDS)]
 
 
-def writes(item, prefix="", has_vectors=True):
+def writes(item, prefix=""):
     """Commands that add the number `item` to each value."""
-    lines = CLASSIC + VECTORS * has_vectors
+    lines = CLASSIC + VECTORS
     return [*(line.replace("{}", prefix).replace("ITEM", str(item)).split() for line in lines),
             *(module_values.addition(prefix + key, item) for key in MODULE_KEYS)]
 
@@ -27,10 +27,10 @@ def write(client, items, **options):
     expect([reply for reply in replies if isinstance(reply, str) and reply.startswith("-")], [], "the errors")
 
 
-def create(node, items, prefix="", has_vectors=True):
+def create(node, items, prefix=""):
     with Connection(node) as client:
         module_values.create(client, [prefix + key for key in MODULE_KEYS])
-        write(client, items, prefix=prefix, has_vectors=has_vectors)
+        write(client, items, prefix=prefix)
 
 
 def read_vectors(client, key):

@@ -1,15 +1,15 @@
-"""The released versions that every later one has to get on with: their servers, built from the
-history of this checkout, once for a build folder.
+"""The releases, and their servers, built from the history of this checkout. Tests run only the last release. The
+others name the recordings in stored/.
 
 usage: python3 tests/versions/released.py FOLDER
-builds the newest one there, which is the only one that scripts/test --full needs"""
+builds the last release's server there"""
 import fcntl
 import os
 import shutil
 import subprocess
 import sys
 
-# Oldest first: the commit, and the level that it speaks (docs/internals/versioning.md).
+# Oldest first: the commit, and its feature level.
 RELEASES = (
     ("28c461fb5f96e031dc487a3870e09a0180b72770", 3),
     ("93116a80f0399f7b92d78db8b177a6f9fa48972e", 4),
@@ -47,8 +47,6 @@ RELEASES = (
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)
-# Running clusters are upgraded only from these. The others have recorded the directories of the levels in between.
-PUBLISHED = ("28c461f", "a82b1c9", "6e87958", "966e146", "74968c4", "d04f3b0", "7965ca1")
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SERVER = "src/server/hamok-server"
 FETCH_SECONDS = 120

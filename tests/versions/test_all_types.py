@@ -1,4 +1,4 @@
-"""Upgrades 0.23 while a client writes to a value of every type: with a witness, and with shards whose slots move."""
+"""Upgrades the last release while a client writes to every type: with a witness, and with shards whose slots move."""
 import contextlib
 import itertools
 import threading
@@ -14,9 +14,6 @@ from versions import old_releases
 
 pytestmark = [pytest.mark.no_sanitizers, old_releases.MAY_COMPILE]
 
-RELEASE = "d04f3b0"
-VADD = ("VADD", "{a}vectors", "VALUES", 1, 1, "element")
-
 
 class Load(threading.Thread):
     """It changes the node when a connection ends."""
@@ -24,7 +21,7 @@ class Load(threading.Thread):
     def __init__(self, addresses):
         super().__init__(daemon=True)
         self.addresses, self.acknowledged, self.errors, self.ends = addresses, [], [], threading.Event()
-        all_types.create(addresses[0], [0], "{a}", has_vectors=False)
+        all_types.create(addresses[0], [0], "{a}")
         scope.on_exit(self.ends.set)
         self.start()
 
@@ -34,7 +31,7 @@ class Load(threading.Thread):
             with contextlib.suppress(OSError), Connection(next(addresses)) as client:
                 while not self.ends.wait(0.03):
                     item = next(items)
-                    errors = list(filter(shards.is_error, pipeline(client, all_types.writes(item, "{a}", False))))
+                    errors = list(filter(shards.is_error, pipeline(client, all_types.writes(item, "{a}"))))
                     self.errors += [each for each in errors if not each.startswith(("-UNKNOWN", *shards.RETRY_ERRORS))]
                     self.acknowledged += [] if errors else [item]
 
@@ -53,6 +50,8 @@ class Load(threading.Thread):
             expect({key for key in keys for item in self.acknowledged if not module_values.has(client, key, str(item))},
                    set(), "the values that lack an item")
             check(min(client.do("CMS.QUERY", "{a}small:cms", *self.acknowledged)) > 0, "the sketch has all items")
+            expect([item for item in self.acknowledged if not client.do("VISMEMBER", "{a}vectors", f"e{item}")], [],
+                   "lost vectors")
 
 
 def restart(members, node, program):
@@ -63,27 +62,20 @@ def restart(members, node, program):
     wait_until(node.has_logged_ready, "the node is ready", members)
 
 
-def await_level(members):
-    await_fact(lambda: all("support peer protocol version 25" in node.log() for node in members), "the level rises")
-
-
 @pytest.mark.long
 @pytest.mark.parametrize("order", ["leader witness follower", "follower leader witness", "witness follower leader"])
 def test_witness(order):
-    with nodes.Cluster(old_releases.server(RELEASE), 3, ["--raft-log-retain", "0"], witnesses=1) as members:
+    with nodes.Cluster(old_releases.server(), 3, ["--raft-log-retain", "0"], witnesses=1) as members:
         roles = {"leader": members.leader(), "follower": nodes.follower(members[:2]), "witness": members[2]}
         *earlier, last = (roles[role] for role in order.split())
         load = Load([node.address for node in members[:2]])
-        for node, program in itertools.product(earlier, [build.SERVER, old_releases.server(RELEASE), build.SERVER]):
+        for node, program in itertools.product(earlier, [build.SERVER, old_releases.server(), build.SERVER]):
             check(all(isinstance(each.do("RAFT", "SNAPSHOT"), int) for each in members), "all write a snapshot")
             restart(members, node, program)
             load.await_progress()
             all_types.check_agreement(members)
-            for each, words in itertools.product(members[:2], [VADD, ("RAFT", "RESTORE", "BEGIN", 10)]):
-                check(shards.is_error(each.do(*words), "-ERR"), f"{words[:2]} is refused")
         restart(members, last, build.SERVER)
-        await_level(members)
-        expect([members[0].do("CONFIG", "SET", "enabled-modules", "all"), members[1].do(*VADD)], ["+OK", 1], "VADD")
+        old_releases.await_level(members, old_releases.NEXT_LEVEL)
         load.await_progress()
         load.finish()
         all_types.check_agreement(members)
@@ -92,7 +84,7 @@ def test_witness(order):
 @pytest.mark.full
 @pytest.mark.parametrize("first, size", [(0, 1), (1, 3)], ids=["home_first", "home_last_with_witnesses"])
 def test_shards_at_different_levels(first, size):
-    with shards.Shards(old_releases.server(RELEASE), [size] * 2, witnesses=size // 3, standalone=True) as groups:
+    with shards.Shards(old_releases.server(), [size] * 2, witnesses=size // 3, standalone=True) as groups:
         new, old, owners = groups[first], groups[1 - first], list(groups)
         load = Load([node.standalone for group in groups for node in group])
 
@@ -105,16 +97,9 @@ def test_shards_at_different_levels(first, size):
         def upgrade(group):
             for node in group + group.witnesses:
                 restart(group, node, build.SERVER)
-            await_level(group)
+            old_releases.await_level(group, old_releases.NEXT_LEVEL)
         upgrade(new)
         move_there_and_back()
-        reply = new.do("CONFIG", "SET", "enabled-modules", "all")
-        check("upgrade all shards" in reply, f"the old shard would leave vector sets off: {reply}")
-        expect(new.do("CONFIG", "SET", "enabled-modules", "json bloom search timeseries"), "+OK", "the older modules")
         upgrade(old)
-        nodes.await_ok(new[0], "CONFIG SET enabled-modules all")
-        expect(owners[0].do(*VADD), 1, "VADD")
         move_there_and_back()
-        expect([owners[0].do("VCARD", VADD[1]), owners[1].do("CONFIG", "GET", "enabled-modules")[1].split()[-1]],
-               [1, "vectorset"], "the vector set, and the other shard's setting")
         load.finish()

@@ -1,5 +1,5 @@
-"""A value's form in memory is node-local. 0.23 has no packed sets, and a node that has loaded a snapshot packs sets
-that the others keep as tables. Random commands must leave all of them in one state."""
+"""A value's form in memory is node-local. A node that has loaded a snapshot packs sets that the others keep as
+tables. Random commands must leave all of them in one state, also beside a node of the last release."""
 import json
 import random
 
@@ -9,12 +9,11 @@ from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.memory_limits import pipeline
-from harness.waits import PATIENCE_SECONDS, await_fact
+from harness.waits import PATIENCE_SECONDS
 from versions import old_releases
 
 pytestmark = [pytest.mark.full, old_releases.MAY_COMPILE]
 
-BEFORE_PACKED_SETS = "d04f3b0"
 # S, H and L are keys of a set, a hash and a HyperLogLog. M is a member, MANY are up to 150, and N is a small number.
 PATTERNS = ("SADD S M", "SADD S M M M", "SADD S MANY", "SADD S N N N", "SREM S M", "SREM S MANY", "SMOVE S S M",
             "SPOP S", "SPOP S N", "SRANDMEMBER S N", "SMEMBERS S", "SSCAN S N COUNT N", "SORT S BY nosort LIMIT N N",
@@ -67,12 +66,11 @@ def restart_from_snapshot(cluster, node):
 def test_random_commands():
     rng = random.Random(1)
     cluster = nodes.Cluster(build.SERVER, 2, ["--hll-sparse-max-bytes", "300"])
-    cluster.nodes[0].command[0] = old_releases.server(BEFORE_PACKED_SETS)
+    cluster.nodes[0].command[0] = old_releases.server()
     with cluster as (old, new):
         run_and_compare([old, new], rng, "of both versions")
         restart_from_snapshot(cluster, new)
         run_and_compare([old, new], rng, "after a restart")
         restart_from_snapshot(cluster, old)
-        level = new.do("CONFIG", "GET", "raft-peer-protocol")[1]
-        await_fact(lambda: f"support peer protocol version {level}" in old.log(), "the level rises")
+        old_releases.await_level([old, new], old_releases.NEXT_LEVEL)
         run_and_compare([old, new], rng, "after the upgrade")

@@ -1,4 +1,4 @@
-"""Empty nodes of this build, started with --cluster, join a cluster of an earlier release: as new
+"""Empty nodes of this build, started with --cluster, join a cluster of the last release: as new
 members, and in the place of a member that has lost its volume."""
 import os
 import shutil
@@ -51,7 +51,7 @@ def replace_lost_volume(cluster, program):
 
 @pytest.mark.parametrize("count", [1, 3], ids=["one_node", "three_nodes"])
 def test_joining(count):
-    with nodes.Cluster(old_releases.server(old_releases.NEWEST), count, ["--raft-secret", "secret"]) as cluster:
+    with nodes.Cluster(old_releases.server(), count, ["--raft-secret", "secret"]) as cluster:
         expect(cluster[0].do("SET", "key", "value"), "+OK", "SET")
         if count > 1:
             replace_lost_volume(cluster, build.SERVER)
@@ -60,10 +60,9 @@ def test_joining(count):
 
 @pytest.mark.parametrize("old_leads", [True, False], ids=["old_leader", "new_leader"])
 def test_rejoining_beside_an_old_member(old_leads):
-    """Release 0.23 does not know raft-replace-lost, and rejects the empty node."""
     cluster = nodes.Cluster(build.SERVER, 3)
     old, new, lost = cluster.nodes
-    old.command[0] = old_releases.server("d04f3b0")
+    old.command[0] = old_releases.server()
     for node in (new, lost):
         node.command += ["--raft-replace-lost", "yes"]
     with cluster as members:

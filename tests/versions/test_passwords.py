@@ -1,28 +1,26 @@
-"""An upgrade of three nodes that have three passwords: a released version knew no users, so each node
-went by its own `requirepass`. It goes on so, whoever is new and whoever is not yet, until an operator
-sets one password for all. All the while somebody knocks at each node with all of the passwords, and
-with none: the right one is never refused, and nothing else lets in."""
+"""Upgrades three nodes from before ACL users, each of which has its own `requirepass`. They keep their passwords until
+an operator sets one for all. Meanwhile clients try every password, and none, on each node: the right one is never
+refused, and no other is accepted."""
 import os
+import pathlib
 import signal
 import threading
 
 import pytest
 import redis
 
-from harness import build, scope
+from harness import scope
 from harness.checks import check, expect
 from harness.connection import Connection
 from versions import old_releases, stored
 
 pytestmark = [pytest.mark.long, pytest.mark.heavy, old_releases.MAY_COMPILE]
 
-RELEASE = "28c461f"
+BEFORE_USERS = 4  # a feature level
 OWN = ("own1", "own2", "own3")  # of each node
 ALL = "one for all"
-MEANWHILE = "for a while"
 ADDED = "beside the others"
-KNOWN = (None, *OWN, MEANWHILE, ADDED, ALL)  # None: without AUTH
-RAISED = "All members support peer protocol version"
+KNOWN = (None, *OWN, ADDED, ALL)  # None: without AUTH
 
 
 class Node(stored.Node):
@@ -95,9 +93,8 @@ def await_opened(knockers):
                              for knocker, count in zip(knockers, wanted)), "the right one lets in")
 
 
-def restart(node, program):
+def restart(node):
     expect(node.end(signal.SIGTERM), 0, "a node stops as it should")
-    node.command[0] = program
     node.start()
     node.await_serving()
     node.do("RAFT", "BARRIER", stored.PATIENCE_SECONDS * 1000)
@@ -110,33 +107,31 @@ def expect_passwords(nodes, wanted, *added):
                f"{node.address}")
 
 
-def try_upgrade(nodes, old, new):
-    """There and, while that is possible, back."""
-    first, second, third = nodes
-    knock(nodes, lambda: restart(first, new))
-    first.set_password(MEANWHILE)
-    expect_passwords(nodes, (MEANWHILE, *OWN[1:]))  # it is that node's, and not written down
-    knock(nodes[1:], lambda: restart(first, old))
-    knock(nodes, lambda: restart(first, new))
-    knock(nodes, lambda: restart(second, new))
-    knock(nodes, lambda: restart(third, new))
-    stored.until(lambda: all(RAISED in node.log() for node in nodes), "all are new")
+def try_upgrade(nodes):
+    def stop_and_start_all():
+        for node in nodes:
+            expect(node.end(signal.SIGTERM), 0, "the exit status")
+            for name in ("access", "configured"):  # The releases of that level wrote neither.
+                pathlib.Path(node.directory, name).unlink(missing_ok=True)
+        old_releases.upgrade(*nodes)
+
+    knock(nodes, stop_and_start_all)
     expect_passwords(nodes, OWN)
     for node in nodes:
-        knock(nodes, lambda at=node: restart(at, new))
+        knock(nodes, lambda at=node: restart(at))
 
 
 def change_default(node, *rules):
     expect(node.do("ACL", "SETUSER", "default", *rules), b"OK", f"ACL SETUSER default {rules}")
 
 
-def try_rules(nodes, new):
+def try_rules(nodes):
     """What is said of the default user, but not of its password, opens no node; one more password
     leaves the others, and whoever takes a node's own away means what all have of their own."""
     change_default(nodes[0], "-debug")
     expect_passwords(nodes, OWN)
     for node in nodes:
-        knock(nodes, lambda at=node: restart(at, new))
+        knock(nodes, lambda at=node: restart(at))
     change_default(nodes[1], ">" + ADDED)
     expect_passwords(nodes, OWN, ADDED)
     change_default(nodes[2], "<" + OWN[2])
@@ -145,31 +140,32 @@ def try_rules(nodes, new):
     expect_passwords(nodes, (ADDED, ADDED, ADDED))
 
 
-def try_one_for_all(nodes, new):
+def try_one_for_all(nodes):
     """Set on one node, it counts on all, and no unchanged file brings an old one back."""
     nodes[1].set_password(ALL)
     for node in nodes:
         node.password = ALL
     expect_passwords(nodes, (ALL, ALL, ALL))
     for node in nodes:
-        knock(nodes, lambda at=node: restart(at, new))
+        knock(nodes, lambda at=node: restart(at))
     verdict = nodes[0].do("RAFT", "VERIFY", stored.PATIENCE_SECONDS * 1000)
     expect(len(dict(zip(verdict[::2], verdict[1::2]))[b"agree"]), 3, "all nodes have one state")
 
 
 def test_passwords():
-    old, new, root = old_releases.server(RELEASE), build.SERVER, scope.directory()
+    old, root = old_releases.server(), scope.directory()
     ports = []
     for _ in OWN:
         ports.append(stored.nodes.free_port(ports))
-    members = ",".join(f"127.0.0.1:{port}" for port in ports)
-    nodes = [Node(old, port, os.path.join(root, f"node{port}"), ["--cluster", members], password)
+    arguments = ["--cluster", ",".join(f"127.0.0.1:{port}" for port in ports), *old_releases.held_at(BEFORE_USERS)]
+    nodes = [Node(old, port, os.path.join(root, f"node{port}"), arguments, password)
              for port, password in zip(ports, OWN)]
     for node in nodes:
         node.start()
     for node in nodes:
         node.await_serving()
+    old_releases.await_level(nodes, BEFORE_USERS)
     expect_passwords(nodes, OWN)
-    try_upgrade(nodes, old, new)
-    try_rules(nodes, new)
-    try_one_for_all(nodes, new)
+    try_upgrade(nodes)
+    try_rules(nodes)
+    try_one_for_all(nodes)

@@ -1,18 +1,15 @@
 """Typical users may run the same commands as in the last release, after an upgrade and in a new cluster."""
-import pathlib
-
 import pytest
 
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.waits import await_fact
 from versions import old_releases
 
 pytestmark = old_releases.MAY_COMPILE
 
 ALL = "allkeys allchannels"
-# The rules, and the commands that 0.22 allowed and later releases deny on purpose; see docs/SECURITY.md.
+# The rules, and the commands that feature level 22 allows and later levels deny on purpose.
 USERS = {
     "administrator": (f"{ALL} +@all", []),
     "application": (f"{ALL} +@all -@admin -@dangerous +info", []),
@@ -32,6 +29,8 @@ USERS = {
                  "+client|setname +client|kill +script|kill", []),
     "selectors": ("+@connection (~a:* +@string) (%R~* +@read)", []),
 }
+# The release lists them even if it is held at level 22.
+AFTER_LEVEL_22 = {"raft|kill", "raft|populate", "raft|restore"}
 
 
 def calls(node):
@@ -52,28 +51,23 @@ def allowed(node, commands):
                 for user in USERS}
 
 
-def compare(release, before, after):
+def compare(level, before, after):
     for user, (_, denied) in USERS.items():
         check(before[user], f"{user} may run some commands")
         expect(sorted(after[user] - before[user]), [], f"the commands that {user} has gained")
-        expect(sorted(before[user] - after[user]), denied if release == "74968c4" else [],
+        expect(sorted(before[user] - after[user]), denied if level == 22 else [],
                f"the commands that {user} has lost")
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("release", [old_releases.NEWEST, "74968c4"])
-def test_permissions(release):
-    with nodes.Cluster(old_releases.server(release), 1) as (node,):
+@pytest.mark.parametrize("level", [old_releases.LEVEL, 22])
+def test_permissions(level):
+    with old_releases.cluster(level) as (node,):
         create_users(node)
-        commands = calls(node)
+        commands = {name: words for name, words in calls(node).items() if level > 22 or name not in AFTER_LEVEL_22}
         before = allowed(node, commands)
-        node.kill()
-        node.command[0] = build.SERVER
-        node.start()
-        nodes.wait_until_served([node])
-        level = f"level {node.do('CONFIG', 'GET', 'raft-peer-protocol')[1]}\n"
-        await_fact(lambda: level in pathlib.Path(node.directory, "node").read_text(), "the newest feature level")
-        compare(release, before, allowed(node, commands))
+        old_releases.upgrade(node)
+        compare(level, before, allowed(node, commands))
     with nodes.Cluster(build.SERVER, 1) as (node,):
         create_users(node)
-        compare(release, before, allowed(node, commands))
+        compare(level, before, allowed(node, commands))

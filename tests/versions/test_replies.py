@@ -7,12 +7,10 @@ from harness import build, nodes
 from harness.checks import check, expect
 from harness.compatibility import NEW, OLD, expect_replies, restart, restore, started_from
 from harness.replicas import await_log
-from harness.waits import await_fact
 from versions import old_releases
 
 pytestmark = old_releases.MAY_COMPILE
 
-RELEASE = "7965ca1"
 MIXED = (NEW[0], OLD[1])
 LINES = ["--redis-version", "8.6.0", "--lua-rename-commands", "no", "--standalone-strict-scripts", "no",
          "--rename-command", "GETDEL", ""]
@@ -21,10 +19,8 @@ CALL = "return redis.pcall('getdel', 'missing')"
 
 @pytest.mark.parametrize("value, wanted, by_edit", [("8", NEW, False), ("7.0", OLD, False), ("7.0", OLD, True)])
 def test_upgrade(value, wanted, by_edit):
-    with nodes.Cluster(old_releases.server(RELEASE), 2, LINES) as members:
-        for node in members:
-            await_fact(lambda node=node: "level 24\n" in pathlib.Path(node.directory, "node").read_text(),
-                       "the directory records the level, so that edits are detected")
+    with nodes.Cluster(old_releases.server(), 2, LINES) as members:
+        old_releases.await_level(members, old_releases.LEVEL)
         for node in members:
             expect_replies(node, MIXED, "before the node's upgrade")
             expect(node.do("EVAL", CALL, 0), None, "scripts can call a disabled command")
@@ -46,7 +42,7 @@ def test_upgrade(value, wanted, by_edit):
 
 
 def test_backup():
-    with nodes.Cluster(old_releases.server(RELEASE), 1) as (node,):
+    with nodes.Cluster(old_releases.server(), 1) as (node,):
         nodes.await_ok(node, "SET key value")
         nodes.await_ok(node, "SAVE")
         data = pathlib.Path(node.directory, "dump.rdb").read_bytes()

@@ -1,4 +1,4 @@
-"""Upgrades the newest release under load, with a witness and with shards. The files have a password and a user. On the
+"""Upgrades the last release under load, with a witness and with shards. The files have a password and a user. On the
 way, each group has a node rolled back and a node killed. No acknowledged write may be lost, and no login may change."""
 import contextlib
 import itertools
@@ -14,7 +14,7 @@ from harness.sentinels import fields
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
 from versions import old_releases
 
-pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers, old_releases.MAY_COMPILE]
+pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, old_releases.MAY_COMPILE]
 
 CONFIGURATION = f"requirepass of-default\nuser worker on >of-worker ~* +@list\nraft-secret {shards.SECRET}\n"
 CALLS = 10  # of each writer, before the next step
@@ -44,7 +44,7 @@ def data_nodes(group):
 
 
 def start_group(count, witnesses, arguments=(), standalone=False):
-    group = nodes.Cluster(old_releases.server(old_releases.NEWEST), count, arguments, witnesses, standalone).nodes
+    group = nodes.Cluster(old_releases.server(), count, arguments, witnesses, standalone).nodes
     for node in group:
         node.command.insert(1, node.directory + ".conf")
         with open(node.command[1], "w", encoding="ascii") as file:

@@ -2,22 +2,18 @@
 command answers becomes state, since scripts store it. So a reply that changes needs a level
 (docs/internals/versioning.md), or the nodes part during an upgrade. Here each command of the corpus is called by a
 script that stores its reply, and the states are compared after each section. Then the old node is upgraded,
-and the scripts try the commands and options of Redis 8 and Valkey 9 again, under both values of redis-compatibility.
-That part is repeated from a82b1c9, which is several levels behind."""
-import os
-
+and the scripts try the commands and options of Redis 8 and Valkey 9 again, under both values of redis-compatibility."""
 import pytest
 
 from harness import build, corpus, nodes, references
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.waits import PATIENCE_SECONDS, await_fact
-from versions import interface, old_releases, released
+from harness.waits import PATIENCE_SECONDS
+from versions import interface, old_releases
 
 pytestmark = [pytest.mark.full, pytest.mark.heavy, old_releases.MAY_COMPILE]
 
-LEVEL_OF_IFEQ = 9
-BEFORE_OWN_HELP = "d04f3b0"
+BEFORE_OWN_HELP = 23  # a feature level
 STORING = (b"redis.setresp(tonumber(KEYS[1])) local r = redis.pcall(unpack(ARGV)) "
            b"redis.call('select', 15) redis.call('set', 'reply', cmsgpack.pack(r)) return 1")
 
@@ -76,32 +72,19 @@ def run_families(members, chosen, when):
     check(stored_replies > commands // 2, f"{when}: too few scripts ran: {stored_replies} of {commands}")
 
 
-def check_newer_option(node, expected):
-    reply = node.ask("""EVAL "return redis.pcall('set', 'absent', 1, 'ifeq', 0)" 0""")
-    expect(reply, expected, "SET IFEQ in a script")
-
-
-@pytest.mark.parametrize("release, older_corpora", [
-    pytest.param(old_releases.NEWEST, [references.REDIS_7], id=old_releases.NEWEST),
-    pytest.param("a82b1c9", [], id="a82b1c9", marks=pytest.mark.long)])
-def test_upgrade(release, older_corpora):
-    old, program = old_releases.server(release), build.SERVER
-    older_families = families(*older_corpora)
+def test_upgrade():
     newer_families = families(references.REDIS_8, references.VALKEY_9)
-    cluster = nodes.Cluster(program, 2)
-    cluster.nodes[0].command[0] = old
+    cluster = nodes.Cluster(build.SERVER, 2)
+    cluster.nodes[0].command[0] = old_releases.server()
     with cluster as members:
-        run_families(members, [every_command(members[1]), *older_families, *newer_families],
-                     f"with {os.path.basename(old)}")
-        has_option = released.LEVELS[release] >= LEVEL_OF_IFEQ
-        check_newer_option(members[1], b"$-1\r\n" if has_option else b"-ERR syntax error\r\n")
+        run_families(members, [every_command(members[1]), *families(references.REDIS_7), *newer_families],
+                     "with the last release")
         members[0].kill()
-        members[0].command[0] = program
+        old_releases.use_this_build(members[0])
         members[0].start()
         cluster.wait_until_served()
         run_families(members, newer_families, "after the upgrade")
         nodes.await_ok(members[1], "CONFIG SET redis-compatibility 8")
-        check_newer_option(members[1], b"$-1\r\n")
         run_families(members, newer_families, "with redis-compatibility 8")
 
 
@@ -118,20 +101,10 @@ def store_help(node):
 
 @pytest.mark.parametrize("compatibility", ["7.0", "8"])
 def test_help_keeps_its_text_below_its_level(compatibility):
-    """0.24 has rewritten the texts. The upgraded node replays the log that 0.23 has written."""
-    cluster = nodes.Cluster(build.SERVER, 2, ["--redis-compatibility", compatibility])
-    cluster.nodes[0].command[0] = old_releases.server(BEFORE_OWN_HELP)
-    with cluster as (old, new):
-        before = store_help(old)
-        expect((len(before), store_help(new)), (6, before), "what scripts store through both versions")
-        check(nodes.equal_states([old, new]), "the states of both versions")
-        expect(Connection(new).do("PUBSUB", "HELP"), Connection(old).do("PUBSUB", "HELP"), "a read")
-        old.kill()
-        old.command[0] = build.SERVER
-        old.start()
-        cluster.wait_until_served()
-        expect(Connection(old).do("LRANGE", "help", 0, -1), before * 2, "the replayed log")
-        await_fact(lambda: store_help(old)[0] != before[0], "the level rises")
-        expect([text == old_text for text, old_text in zip(store_help(new), before)], [False] * 4 + [True] * 2,
+    """Level 24 has rewritten the texts. The upgraded node replays a log from before."""
+    with old_releases.cluster(BEFORE_OWN_HELP, 1, ["--redis-compatibility", compatibility]) as (node,):
+        before = store_help(node)
+        old_releases.upgrade(node)
+        expect(node.do("LRANGE", "help", 0, -1), before, "the replayed log")
+        expect([text == old_text for text, old_text in zip(store_help(node), before)], [False] * 4 + [True] * 2,
                "which texts are unchanged")
-        check(nodes.equal_states([old, new]), "the states after the upgrade")

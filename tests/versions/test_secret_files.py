@@ -13,8 +13,6 @@ from versions import old_releases
 
 pytestmark = [pytest.mark.full, old_releases.MAY_COMPILE]
 
-RELEASE = "7965ca1"
-
 
 def restart(node, program):
     node.kill()
@@ -32,7 +30,7 @@ def write(node, password):
 
 @pytest.mark.parametrize("directive", ["raft-secret-file", "requirepass-file"])
 def test_empty_last_line(directory, directive):
-    old = old_releases.server(RELEASE)
+    old = old_releases.server()
     members = nodes.Cluster(old, 3).nodes
     for name in ("raft-secret-file", "requirepass-file"):
         (directory / name).write_bytes(b"Gate7\n\n" if name == directive else b"\xef\xbb\xbfGate7\r\n")
@@ -71,7 +69,7 @@ def test_single_node_with_saved_users(directory):
     (directory / "secret").write_text("Gate7\n\n")
     (directory / "users.acl").touch()
     for lines, command in (([f"aclfile {directory}/users.acl"], "ACL SAVE"), ([], "CONFIG REWRITE")):
-        cluster = nodes.Cluster(old_releases.server(RELEASE), 1)
+        cluster = nodes.Cluster(old_releases.server(), 1)
         use_file(cluster.nodes[0], f"raft-secret-file {directory}/secret", *lines)
         with cluster as (node,):
             for rules in (("default\u00a0off",), ("a\u00a0", "on", "~b\u3000", "(~c)\t+get)", "(+set ~d)")):

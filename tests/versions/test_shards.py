@@ -1,7 +1,5 @@
-"""Upgrades three shards of the last published release before the standalone port, node by node, under a cluster
-client. A new shard's port refuses the keys of an old one with the reason. After the upgrade and CLUSTER UNIFY,
-every node serves every key.
-Then upgrades the newest release, whose gateways exchange commands with this build's."""
+"""Upgrades three shards: the last release node by node, while its gateways exchange commands with this build's, and
+the first feature level with shards by one stop of all nodes. Afterwards, every node serves every key."""
 import collections
 import signal
 
@@ -9,13 +7,13 @@ import pytest
 
 from harness import balancer, build, nodes, shards
 from harness.checks import check, expect
-from harness.connection import Connection, request
+from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
 from versions import old_releases
 
 pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers, old_releases.MAY_COMPILE]
 
-RELEASE = "6e87958"
+FIRST_WITH_SHARDS = 12  # a feature level
 # Two keys for each shard.
 KEYS = [f"{shards.tag_in(*slots)}:{name}" for slots in shards.even_ranges(3) for name in ("a", "b")]
 LIBRARY = "#!lua name=counting\nredis.register_function('count', function(keys) return redis.call('INCR', keys[1]) end)"
@@ -46,28 +44,10 @@ class Upgrade:
             node.process.send_signal(signal.SIGTERM)
             expect(node.process.wait(PATIENCE_SECONDS), 0, "the exit status")
             node.command[0] = self.server
-            if node.standalone is None:
-                node.add_standalone_port()
-                node.command += ["--standalone-split", "yes"]
             group.restart(node)
             self.count_as_cluster_client(f"after the upgrade of {node.address}")
         for node in group:
             wait_until(lambda node=node: "support peer protocol version 25" in node.log(), "the new level", group)
-
-    def mixed(self):
-        """Only the second shard is new."""
-        old, new, _ = self.groups
-        with Connection(nodes.follower(new).standalone) as client:
-            self.count(client, KEYS[2:4], "on the port of the new shard")
-            for command in ("INCR", "GET"):
-                reply = client.do(command, KEYS[0])
-                check("upgrade it to 0.20" in str(reply), f"{command} for an old shard: {reply}")
-            slot = shards.key_slot(KEYS[0])
-            shards.migrate(old, new, (slot, slot))
-            shards.await_agreement(self.groups)
-            self.count(client, KEYS[:2], "after their slot has come from an old shard")
-            shards.migrate(new, old, (slot, slot))
-        self.count_as_cluster_client("after the slot has returned")
 
     def use_port(self, node):
         with Connection(node.standalone) as client:
@@ -105,19 +85,22 @@ class Upgrade:
                 self.use_port(node)
 
 
-def test_rolling_upgrade():
-    with shards.Shards(old_releases.server(RELEASE), [3, 3, 1], spread=True) as groups:
+def test_upgrade_of_the_first_shards():
+    held = old_releases.held_at(FIRST_WITH_SHARDS)
+    with shards.Shards(old_releases.server(), [3, 3, 1], held, spread=True) as groups:
         first, second, third = groups
         upgrade = Upgrade(build.SERVER, groups)
-        # In that release, each shard has its own users and functions.
+        # At that level, each shard has its own users and functions.
         for group in groups:
             expect(group.do("ACL", "SETUSER", "reader", "on", ">pw", "~*", "+@read"), "+OK", "ACL SETUSER")
             expect(group.do("FUNCTION", "LOAD", "REPLACE", LIBRARY), "counting", "FUNCTION LOAD")
         upgrade.count_as_cluster_client("on the release")
-        upgrade.upgrade(second)
-        upgrade.mixed()
-        upgrade.upgrade(first)
-        upgrade.upgrade(third)
+        members = [*first, *second, *third]
+        for node in members:
+            node.add_standalone_port()
+            node.command += ["--standalone-split", "yes"]
+        old_releases.upgrade(*members)
+        upgrade.count_as_cluster_client("after the upgrade")
         await_fact(lambda: first.do("CLUSTER", "UNIFY") == "+OK", "CLUSTER UNIFY")
         upgrade.use_all_ports()
         with Connection(first[0]) as operator:
@@ -129,7 +112,7 @@ def test_rolling_upgrade():
 
 def test_upgrade_of_gateways():
     """The logs and snapshots have remote origins, and keys in database 1."""
-    with shards.Shards(old_releases.server(old_releases.NEWEST), [3, 3, 1], spread=True, standalone=True) as groups:
+    with shards.Shards(old_releases.server(), [3, 3, 1], spread=True, standalone=True) as groups:
         upgrade = Upgrade(build.SERVER, groups)
         upgrade.use_all_ports()
         for group in groups:
@@ -137,22 +120,3 @@ def test_upgrade_of_gateways():
             upgrade.use_all_ports()
             upgrade.publish()
         check(all(nodes.equal_states(group) for group in groups), "equal digests")
-
-
-def test_port_beside_old_members():
-    """From level 20, MSET is logged with a flag by which an old member would exempt it from maxmemory."""
-    with nodes.Cluster(old_releases.server(RELEASE), 3) as group:
-        new = nodes.follower(group)
-        new.kill()
-        new.command[0] = build.SERVER
-        new.add_standalone_port()
-        new.start()
-        wait_until(lambda: new.ask("DBSIZE").startswith(b":"), "the new node serves", group)
-        with Connection(new.standalone) as client:
-            expect(client.do("CONFIG", "SET", "maxmemory", client.counted_memory() + (4 << 20)), "+OK", "maxmemory")
-            writes = [request("MSET", f"a{number}", 1, f"b{number}", "x" * 100000) for number in range(100)]
-            client.socket.sendall(b"".join(writes))
-            replies = [client.read()[:4] for _ in writes]
-        expect(set(replies), {"+OK", "-OOM"}, "writes up to maxmemory")
-        for node in group:
-            expect(shards.do(node, "DBSIZE"), 2 * replies.count("+OK"), f"the keys of {node.address}")

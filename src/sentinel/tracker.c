@@ -68,12 +68,6 @@ static void publish_switch(struct sentinel_tracker *tracker, struct sentinel_cha
     if (tracker->is_cut_over) add_event(changes, event);
 }
 
-/* A member without a profile sends nothing to a follower, so its connection has to do. */
-static uint64_t last_sign_us(const struct sentinel_node *node, uint64_t now_us) {
-    if (node->is_self || (!node->has_profile && node->is_connected)) return now_us;
-    return node->last_packet_us;
-}
-
 static void check_member(struct sentinel_tracker *tracker, const struct sentinel_node *node,
                          bool has_started, struct sentinel_changes *changes) {
     uint64_t now_us = tracker->topology.now_us;
@@ -81,7 +75,7 @@ static void check_member(struct sentinel_tracker *tracker, const struct sentinel
     if (!health->is_member)
         *health =
             (struct sentinel_health){.is_member = true, .is_new = has_started, .alive_us = now_us};
-    uint64_t sign_us = last_sign_us(node, now_us);
+    uint64_t sign_us = node->is_self ? now_us : node->last_packet_us;
     if (sign_us > health->alive_us) health->alive_us = sign_us;
     health->is_down =
         node->has_stalled_disk ||

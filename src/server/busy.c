@@ -19,7 +19,6 @@
 #include "src/server/peer/watchdog.h"
 #include "src/server/persistence/marker_file.h"
 #include "storages/core/acl/users.h"
-#include "storages/core/command/levels.h"
 
 enum {
     POLL_INTERVAL_US = 20 * 1000,
@@ -55,9 +54,7 @@ static void on_commit(void *driver) {
 /* Every node runs a logged command, so another leader would not help. It may for any other. */
 static void note_progress(void *driver, bool keeps_lead) {
     const struct server *server = driver;
-    if (server->replica == NULL ||
-        storages_level(replica_storages(server->replica)) < LEVEL_OF_LONG_QUERIES)
-        return;
+    if (server->replica == NULL) return;
     watchdog_note_progress(server->watchdog,
                            keeps_lead || !replica_is_replaceable(server->replica));
 }

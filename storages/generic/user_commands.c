@@ -62,8 +62,7 @@ static void store_state(const struct command_call *call, enum requirepass_state 
     storages_mix_digest(call->storages, state);
 }
 
-struct bytes users_context_word(uint32_t level, bool all_channels, enum password_origin origin) {
-    if (level < LEVEL_OF_EMPTY_PASSWORD) origin = ORIGIN_UNSTATED;
+struct bytes users_context_word(bool all_channels, enum password_origin origin) {
     return bytes_of_text(context_words[origin][all_channels]);
 }
 

@@ -18,8 +18,8 @@ enum requirepass_state users_requirepass(struct storages *storages,
 
 /* What a node's files say about the passwords of "default" in a command that it proposes. */
 enum password_origin { ORIGIN_UNSTATED, ORIGIN_REQUIREPASS, ORIGIN_ACL };
-/* The fourth word of RAFT USER, USERS and PASSWORD. `level` is catalog_level(). */
-struct bytes users_context_word(uint32_t level, bool all_channels, enum password_origin origin);
+/* The fourth word of RAFT USER, USERS and PASSWORD. */
+struct bytes users_context_word(bool all_channels, enum password_origin origin);
 
 void users_run_delete(struct command_call *call); /* ACL DELUSER */
 

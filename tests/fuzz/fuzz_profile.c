@@ -14,7 +14,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     bool has_standalone = profile.standalone_port != 0 || profile.standalone_tls_port != 0;
     size_t breakage_size = strlen(profile.breakage);
     size_t behind = (has_standalone ? 4 : 0) + (breakage_size > 0 ? 1 + breakage_size : 0);
-    behind += profile.has_priority ? 4 : 0;
+    behind += sizeof(profile.priority);
     behind += profile_failover_equal(profile.failover, (struct profile_failover){0}) ? 0 : 11;
     behind += profile.redis_replicas != 0 ? 2 : 0;
     CHECK(memcmp(wire.data + 1, data + 1, wire.size - 1 - behind) == 0);
@@ -23,7 +23,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     CHECK(again.standalone_port == profile.standalone_port);
     CHECK(again.standalone_tls_port == profile.standalone_tls_port);
     CHECK(strcmp(again.breakage, profile.breakage) == 0);
-    CHECK(again.has_priority == profile.has_priority && again.priority == profile.priority);
+    CHECK(again.priority == profile.priority);
     CHECK(profile_failover_equal(again.failover, profile.failover));
     CHECK(again.redis_replicas == profile.redis_replicas);
     buffer_clear(&wire);

@@ -173,8 +173,7 @@ void logins_propose_password(struct command_call *call, struct bytes password) {
     struct log_arguments *arguments = server->user_arguments;
     auth_cache_refresh_password(server);
     bool has_own = auth_cache_has_own_password(server);
-    struct bytes context = users_context_word(catalog_level(call->storages), true,
-                                              has_own ? ORIGIN_REQUIREPASS : ORIGIN_UNSTATED);
+    struct bytes context = users_context_word(true, has_own ? ORIGIN_REQUIREPASS : ORIGIN_UNSTATED);
     const struct bytes head[] = {BYTES("raft"), BYTES("password"), BYTES("default"), context,
                                  BYTES("resetpass")};
     if (password.size == 0) warn_of_removal(server, call, has_own);

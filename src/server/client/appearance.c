@@ -54,10 +54,7 @@ bool appearance_hides_shards(const struct server *server, const struct client *c
 const char *appearance_redis_version(const struct server *server) {
     struct storages_settings settings = *storages_settings(replica_storages(server->replica));
     /* The first settings in a log include the timing, which is never 0. */
-    bool awaits_settings =
-        settings.raft_heartbeat_interval == 0 && !config_is_witness(&server->config);
-    if (awaits_settings &&
-        CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL) >= LEVEL_OF_REDIS_VERSION) {
+    if (settings.raft_heartbeat_interval == 0 && !config_is_witness(&server->config)) {
         const struct bootstrap_plan *plan = server->startup->plan;
         bootstrap_plan_replies(plan != NULL ? plan : bootstrap_own_plan(server), true, &settings);
     }

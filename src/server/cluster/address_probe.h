@@ -3,8 +3,7 @@
  * A node has several addresses, and names for them that not every machine knows alike. So whether
  * two of them mean the same node is not judged by their text, nor by what a name resolves to here,
  * but by the uuid that answers, which has proved to know the raft-secret. It is asked as a node
- * that founds asks: a node that waits to be let in answers too, in every version of the protocol.
- */
+ * that founds asks: a node that waits to be let in answers too. */
 #pragma once
 
 #include "src/server/peer/founding.h"

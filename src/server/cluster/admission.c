@@ -258,19 +258,6 @@ static void look_at_ticket(struct server *server, struct join *join,
              status.reason);
 }
 
-/* Once admitted below that level, a witness would stop and stay behind as a learner. */
-static void hold_witness(const struct server *server, struct joining_answer *answer) {
-    uint32_t older = replica_older_members(server->replica, LEVEL_OF_WITNESSES);
-    if (older == 0)
-        answer_with(answer, JOINING_WAITS, "it is enabling peer protocol version %d",
-                    LEVEL_OF_WITNESSES);
-    else
-        answer_with(answer, JOINING_WAITS,
-                    "a witness needs peer protocol version %d on every member, but node %d is "
-                    "older or unreachable: upgrade or start that node",
-                    LEVEL_OF_WITNESSES, __builtin_ctz(older));
-}
-
 /* The node must not get an identity that is about to be removed. */
 static bool is_being_removed(struct server *server, struct join *join) {
     if (join->removal != 0) {
@@ -308,10 +295,6 @@ void admission_answer(struct server *server, const struct joining_question *ques
                     level, question->protocol);
         return;
     }
-    if (question->is_witness && level < LEVEL_OF_WITNESSES) {
-        hold_witness(server, answer);
-        return;
-    }
     struct join *join = join_of(server, question->self.uuid);
     join->asked_us = clock_us();
     join->settled_us = 0;
@@ -323,7 +306,7 @@ void admission_answer(struct server *server, const struct joining_question *ques
         join->is_unadmitted = false;
         return;
     }
-    if (raft_leader(replica_raft(server->replica)) == 0) {
+    if (raft_leader(replica_raft(server->replica)) == 0 || level < LEVEL_FLOOR) {
         answer_with(
             answer, JOINING_WAITS,
             "it knows no leader: start a majority of the members or, if their data is lost, "
@@ -341,9 +324,7 @@ void admission_answer(struct server *server, const struct joining_question *ques
         return;
     }
     look_at_ticket(server, join, answer);
-    /* An older node would not report that another member has admitted it. */
-    join->is_unadmitted =
-        answer->state == JOINING_WAITS && question->protocol >= LEVEL_OF_JOIN_RECEIPTS;
+    join->is_unadmitted = answer->state == JOINING_WAITS;
 }
 
 void admission_note_admitted(struct server *server, const char *uuid) {

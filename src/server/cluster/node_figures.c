@@ -6,7 +6,6 @@
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/status.h"
 #include "src/server/peer/peers.h"
-#include "storages/core/command/levels.h"
 
 /* Members send a profile every second, and a busy one sends notices. */
 enum { SILENCE_LIMIT_US = 3000 * 1000 };
@@ -51,19 +50,15 @@ static void add_links(const struct server *server, struct node_figures *figures)
     figures->is_encrypted = status.is_encrypted;
 }
 
-static bool is_silent(const struct server *server, const struct node_figures *figures, bool leads) {
-    /* Followers of an older version send each other nothing. */
-    bool sends_regularly = figures->protocol >= LEVEL_OF_REPLICATION || leads || figures->is_leader;
+static bool is_silent(const struct server *server, const struct node_figures *figures) {
     uint64_t packet_us = profiles_last_packet_us(server, figures->member.id);
     uint64_t limit_us = SILENCE_LIMIT_US + replica_timing(server->replica).election_us;
-    return !figures->is_self && sends_regularly && packet_us != 0 &&
-           server->turn_began_us > packet_us + limit_us;
+    return !figures->is_self && packet_us != 0 && server->turn_began_us > packet_us + limit_us;
 }
 
-static void add_availability(const struct server *server, bool leads,
-                             struct node_figures *figures) {
+static void add_availability(const struct server *server, struct node_figures *figures) {
     uint32_t id = figures->member.id;
-    figures->is_reachable = figures->is_connected && !is_silent(server, figures, leads);
+    figures->is_reachable = figures->is_connected && !is_silent(server, figures);
     figures->is_available =
         figures->is_reachable && replica_available_nodes(server->replica, 1u << id) != 0;
     if (figures->is_reachable) figures->disk = replica_disk_report(server->replica, id);
@@ -98,7 +93,7 @@ uint32_t node_figures_list(const struct server *server,
             .is_connected = is_self,
         };
         add_links(server, &figures[i]);
-        add_availability(server, leads, &figures[i]);
+        add_availability(server, &figures[i]);
         for (uint32_t k = 0; k < peer_count; k++)
             if (peers[k].id == member->id) add_progress(server, &peers[k], &figures[i]);
     }

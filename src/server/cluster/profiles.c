@@ -167,7 +167,6 @@ static void describe_self(const struct server *server, const struct member *self
         .sentinel_tls_port = (uint16_t)CONFIG_NUMBER(config, SENTINEL_TLS_PORT),
         .http_port = reachable_http_port(config, self),
         .applied_index = replica_applied_index(server->replica),
-        .has_priority = true,
         .priority = (replica_restrictions(server->replica) & RESTRICT_PROMOTED) != 0
                         ? 0
                         : profiles_own_priority(config),

@@ -2,8 +2,7 @@
  *
  * A node sends its profile when a link comes up, when it starts or stops serving, and once a
  * second. In cluster mode, or if a member has a Sentinel port, it gets the profile twice per
- * election timeout, because followers send each other nothing else by which to detect a failure.
- * Nodes below peer protocol 10 send none. */
+ * election timeout, because followers send each other nothing else by which to detect a failure. */
 #pragma once
 
 #include "src/server/peer/profile.h"

@@ -6,7 +6,6 @@
 #include "src/replica/shards/shards.h"
 #include "src/server/cluster/own_address.h"
 #include "src/server/peer/address.h"
-#include "storages/core/command/levels.h"
 
 static bool runs(const struct server *server) {
     return server->replica != NULL && replica_state(server->replica) == REPLICA_RUNNING;
@@ -15,10 +14,6 @@ static bool runs(const struct server *server) {
 bool shard_contact_is_single_node(const struct server *server) {
     const struct members *members = replica_members(server->replica);
     return members != NULL && members->count == 1 && members->at[0].id == server->identity.id;
-}
-
-bool shard_contact_is_supported(const struct server *server) {
-    return CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL) >= LEVEL_OF_SHARDS;
 }
 
 /* A single node may restart with another port or --announce, which its member entry ignores. */
@@ -80,11 +75,6 @@ static enum shard_verdict replace_loopback(struct server *server,
 enum shard_verdict shard_contact_check(void *context, const struct shard_contact *contact,
                                        struct founding_address *own, struct buffer *reason) {
     struct server *server = context;
-    if (!shard_contact_is_supported(server)) {
-        buffer_append_format(
-            reason, "is limited to a feature level without shards: remove raft-peer-protocol");
-        return SHARD_REFUSED;
-    }
     if (config_is_witness(&server->config)) {
         buffer_append_format(reason, "is a witness: use the address of a data node of its group");
         return SHARD_REFUSED;

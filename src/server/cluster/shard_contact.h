@@ -10,8 +10,6 @@
 
 /* This node is the only member of its group. */
 bool shard_contact_is_single_node(const struct server *server);
-/* raft-peer-protocol allows shards. */
-bool shard_contact_is_supported(const struct server *server);
 
 /* Where other shards reach a member of this group. */
 struct founding_address shard_contact_address_of(const struct server *server,

@@ -52,7 +52,7 @@ void shard_port_cron(struct server *server) {
     if (state->move != 0 &&
         replica_change_status(server->replica, state->move).state != REPLICA_CHANGE_OPEN)
         state->move = 0;
-    bool is_wanted = server_is_cluster_mode(server) && shard_contact_is_supported(server);
+    bool is_wanted = server_is_cluster_mode(server);
     bool is_ours = server->peers != NULL && peers_are_for_shards_only(server->peers);
     if (is_ours && shard_contact_is_single_node(server) && (!is_wanted || state->is_stale))
         cluster_close(server);

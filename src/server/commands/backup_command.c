@@ -58,11 +58,8 @@ static bool poll_cut(struct task *task, struct command_call *call) {
 static void begin_cut(struct command_call *call) {
     struct replica *replica = call_server(call)->replica;
     bool has_files = call->count == 2;
-    if (storages_level(call->storages) < LEVEL_OF_CUTS) {
-        reply_error_format(call->reply,
-                           "ERR CLUSTER BACKUP needs feature level %d: upgrade all nodes of this "
-                           "shard",
-                           LEVEL_OF_CUTS);
+    if (storages_level(call->storages) < LEVEL_FLOOR) {
+        reply_error(call->reply, replica_unavailable_error(replica));
     } else if (!replica_cut_begin(replica, has_files)) {
         reply_error(call->reply, "ERR another CLUSTER BACKUP is in progress on this node");
     } else {

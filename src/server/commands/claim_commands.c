@@ -87,13 +87,6 @@ static bool read_claim(struct command_call *call, struct claim_request *request)
 static void claim_slots(struct command_call *call) {
     struct claim_request request = {0};
     if (!read_claim(call, &request)) return;
-    if (storages_level(call->storages) < LEVEL_OF_CLAIMS) {
-        reply_error_format(
-            call->reply,
-            "ERR CLUSTER CLAIMSLOTS needs feature level %d: upgrade all nodes of this group",
-            LEVEL_OF_CLAIMS);
-        return;
-    }
     memcpy(&request.self, call_server(call)->identity.cluster, sizeof(request.self));
     entropy_fill(&request.cluster, sizeof(request.cluster));
     struct buffer argument = {0};
@@ -101,7 +94,6 @@ static void claim_slots(struct command_call *call) {
     substitute(call, "CLAIM", &argument);
 }
 
-/* It does not wait for the feature level, below which ACL rules do not know it. */
 void cluster_run_claimslots(struct command_call *call) {
     if (call->in_group)
         reply_error(call->reply, "ERR CLUSTER CLAIMSLOTS is not allowed in a transaction");

@@ -49,7 +49,7 @@ void cluster_run_replicate(struct command_call *call) {
     bool is_request = call->count == 3;
     call_server(call)->cluster_setup.wants_replica |= is_request && is_unattached(call);
     if (is_request && is_single(call) && shards != NULL && !shard_is_in_use(shards, SHARD_SELF) &&
-        !call->in_group && storages_level(call->storages) >= LEVEL_OF_LEAVING) {
+        !call->in_group) {
         call->instead = command_by_id(call->registry, COMMAND_ID_RAFT_SHARDS);
         call->instead_args = leave;
         call->instead_count = COUNT_OF(leave);

@@ -18,6 +18,7 @@
 #include "src/server/net/bind_names.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/persistence/memory_only.h"
+#include "src/server/startup/setting_values.h"
 #include "src/server/state/memory_release.h"
 #include "src/server/state/process_memory.h"
 #include "storages/core/acl/users.h"
@@ -215,24 +216,14 @@ static bool check_secret(const struct server *server, const struct config *wante
     return false;
 }
 
-/* An older shard would leave vector sets off, also after its upgrade. */
-static bool all_shards_know(struct storages *storages, int64_t modules, struct buffer *error) {
-    if (storages_disabled_modules(storages, modules & MODULE_VECTOR_SETS) == 0 ||
-        !shard_state_has_older(storages_shards(storages), module_level(MODULE_VECTOR_SETS)))
-        return true;
-    buffer_append_format(error, "a shard is too old for vectorset: upgrade all shards first");
-    return false;
-}
-
 /* The names of modules, including "all", are those of the cluster's feature level. */
 static bool take_value(const struct command_call *call, struct config *wanted, enum config_id id,
                        struct bytes value, struct buffer *error) {
     int64_t modules = 0;
     bool is_modules = id == CONFIG_ENABLED_MODULES_ROW;
     if (is_modules &&
-        !modules_parse_at_level(value, storages_level(call->storages), &modules, error))
+        !modules_parse_at_level(value, level_of_proposals(call->storages), &modules, error))
         return false;
-    if (is_modules && !all_shards_know(call->storages, modules, error)) return false;
     if (!config_assign(wanted, id, CONFIG_FROM_CLIENT, &value, 1, error)) return false;
     if (is_modules) wanted->values[id].number = modules;
     if (id == CONFIG_RAFT_SECRET_ROW) return check_secret(call_server(call), wanted, error);
@@ -312,10 +303,9 @@ static const struct bytes *find_password(const struct command_call *call) {
     return NULL;
 }
 
-/* Once all members know users it is the default user's, on every data node. */
+/* On a data node, requirepass is the default user's password. */
 static bool sets_password(const struct command_call *call) {
-    return storages_level(call->storages) >= LEVEL_OF_USERS && !is_on_witness(call) &&
-           find_password(call) != NULL;
+    return !is_on_witness(call) && find_password(call) != NULL;
 }
 
 /* Until a node knows the users it can't say whose password that becomes, nor tell the log. */
@@ -332,8 +322,7 @@ static const char *why_not_yet(struct command_call *call) {
  * password is in an ACL. Unless the log ignores it too, this node's files may show that case. */
 static const char *why_password_stays(const struct command_call *call) {
     const struct server *server = call_server(call);
-    bool is_ignored = catalog_level(call->storages) >= LEVEL_OF_EMPTY_PASSWORD &&
-                      users_requirepass(call->storages, call->registry) == REQUIREPASS_EMPTY;
+    bool is_ignored = users_requirepass(call->storages, call->registry) == REQUIREPASS_EMPTY;
     if (!sets_password(call) || find_password(call)->size > 0 || is_ignored ||
         !auth_cache_has_empty_password(server) || !server_has_password(server) ||
         !startup_driver_has_password_of_line(server))
@@ -374,20 +363,15 @@ static bool sets_maxmemory(const struct command_call *call) {
     return sets_row(call, CONFIG_MAXMEMORY_ROW) && !is_on_witness(call);
 }
 
-static bool can_share_maxmemory(const struct command_call *call) {
-    return storages_level(call->storages) >= LEVEL_OF_GROUP_MAXMEMORY &&
-           why_not_in_part(call) == NULL;
-}
-
 /* Where a cluster setting would be refused, maxmemory is deferred: programs rely on its OK. */
 static bool logs_maxmemory(const struct command_call *call) {
-    return sets_maxmemory(call) && can_share_maxmemory(call) && !sets_password(call) &&
+    return sets_maxmemory(call) && why_not_in_part(call) == NULL && !sets_password(call) &&
            !(call->is_alone && call->in_group);
 }
 
 /* This node may not have applied the latest change of a cluster setting, so the named ones go to
  * the log even if they look unchanged. Not where that would turn OK into an error, except for
- * cluster-enabled: programs written against 0.10 may rely on that OK. */
+ * cluster-enabled: programs may rely on that OK. */
 static void mark_forced(const struct command_call *call, bool is_forced[CONFIG_ROW_COUNT]) {
     bool log_takes_them = why_not_in_part(call) == NULL && !sets_password(call) && !call->is_alone;
     for (uint32_t i = 2; i + 1 < call->count; i += 2) {
@@ -417,11 +401,10 @@ static void defer_maxmemory(struct command_call *call, const struct config *want
     startup_driver_defer_maxmemory(server, config_maxmemory_setting(wanted), is_authorized);
     server_look_at_memory(server);
     process_memory_report_room(server);
-    if (identity_known(&server->identity).count > 1 && !can_share_maxmemory(call))
-        log_line(&server->log, LOG_LEVEL_WARNING, "maxmemory was changed on this node only. %s",
-                 storages_level(call->storages) >= LEVEL_OF_GROUP_MAXMEMORY
-                     ? "The others follow when this node can write"
-                     : "Repeat the command when all members run 0.23 or later");
+    if (identity_known(&server->identity).count > 1 && why_not_in_part(call) != NULL)
+        log_line(
+            &server->log, LOG_LEVEL_WARNING,
+            "maxmemory was changed on this node only. The others follow when this node can write");
 }
 
 static bool lowers_maxmemory(const struct config *before, const struct config *wanted) {
@@ -530,7 +513,7 @@ static void try_set(struct file_work *tls_files, struct command_call *call) {
         /* All or none, although the log has the last word on a part of them. */
         uint32_t logged = logged_words(call);
         bool is_mixed = logged > 0 && logged < call->count;
-        bool is_sound = !is_mixed || call->instead_count == 0 ||
+        bool is_sound = !is_mixed || call->instead_count == 0 || !replica_serves(server->replica) ||
                         settings_accept(call, call->instead_args, call->instead_count);
         problem = why_not_together(call);
         if (problem == NULL && is_mixed) problem = why_not_in_part(call);

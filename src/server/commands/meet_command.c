@@ -57,11 +57,8 @@ static uint64_t begin(struct command_call *call, const struct shard_address *add
     if (!cluster_setup_allows_meet(call)) return 0;
     if (call->in_group) {
         reply_error(call->reply, "ERR CLUSTER MEET is not allowed in a transaction");
-    } else if (storages_level(call->storages) < LEVEL_OF_SHARDS) {
-        reply_error_format(call->reply,
-                           "ERR CLUSTER MEET needs feature level %d: upgrade all nodes of this "
-                           "group, and remove raft-peer-protocol",
-                           LEVEL_OF_SHARDS);
+    } else if (storages_level(call->storages) < LEVEL_FLOOR) {
+        reply_error(call->reply, replica_unavailable_error(server->replica));
     } else if (!shard_port_open(server, &error)) {
         reply_error_format(call->reply, "ERR other shards can't reach this node: %.*s",
                            (int)error.size, error.data);
@@ -110,8 +107,7 @@ static bool give_up(struct command_call *call, const struct shard_address *addre
     if (link.is_connected)
         reply_error_format(call->reply,
                            "ERR no answer from %s:%u, although it is connected: check that its "
-                           "group has a leader and is fully upgraded, and "
-                           "that it can reach this node's peer port %lld",
+                           "group has a leader, and that it can reach this node's peer port %lld",
                            address->host, address->port,
                            (long long)config_own_port(&server->config) + PEER_PORT_OFFSET);
     else if (link.is_refused)

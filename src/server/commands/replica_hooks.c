@@ -132,8 +132,6 @@ static struct verdict admit_raft_set(const struct server *server, const struct c
                            "configuration and restart the node, or use the admin-socket");
     if (config_is_memory_only(&server->config)) /* It could turn cluster mode on. */
         return not_allowed("ERR RAFT SET is disabled with raft-log no: use CONFIG SET");
-    if (cluster_settings_are_held_back(server))
-        return verdict_refuse(REASON_FEATURE_LEVEL, setting_older_member);
     return verdict_run();
 }
 

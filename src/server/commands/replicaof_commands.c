@@ -29,8 +29,7 @@ static void substitute(struct command_call *call) {
 
 static void follow(struct command_call *call) {
     substitute(call);
-    if (bootstrap_plan_keeps_modules(call_server(call)->startup->plan, &call_server(call)->config,
-                                     storages_level(call->storages)))
+    if (bootstrap_plan_keeps_modules(call_server(call)->startup->plan, &call_server(call)->config))
         call_server(call)->replicaof_args[call->instead_count++] = BYTES(SOURCE_KEEP_MODULES);
 }
 

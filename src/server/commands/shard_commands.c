@@ -25,8 +25,7 @@ static const char disabled[] = "ERR This instance has cluster support disabled";
 /* A client may have got MOVED or OK from another node, so this one catches up. It cannot skip that
  * for a single shard, because the entry that it lacks may be the CLUSTER MEET. */
 static bool needs_catching_up(const struct command_call *call, const struct shard *own) {
-    return own->master != NULL && storages_level(call->storages) >= LEVEL_OF_SHARDS &&
-           catch_up_may_lag(call);
+    return own->master != NULL && catch_up_may_lag(call);
 }
 
 static void read_map_now(const struct command_call *call, struct shard_map *map) {

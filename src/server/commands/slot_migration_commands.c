@@ -12,7 +12,6 @@
 #include "src/server/shards/migration_request.h"
 #include "src/server/shards/shard_replies.h"
 #include "src/server/shards/shard_view.h"
-#include "storages/core/command/levels.h"
 #include "storages/shards/balance_entries.h"
 #include "storages/shards/catalog_content.h"
 #include "storages/shards/shard_commands.h"
@@ -22,15 +21,6 @@ static void change_shards(struct command_call *call, const char *name, command_f
         reply_error_format(call->reply, "ERR CLUSTER %s is not allowed in a transaction", name);
     else
         catch_up_then(call, proceed);
-}
-
-/* False after an error reply. */
-static bool require_level(struct command_call *call, const char *name) {
-    if (storages_level(call->storages) >= LEVEL_OF_SHARDS) return true;
-    reply_error_format(call->reply,
-                       "ERR CLUSTER %s needs feature level %d: upgrade all nodes of this shard",
-                       name, LEVEL_OF_SHARDS);
-    return false;
 }
 
 static struct log_arguments *begin_substitute(const struct command_call *call, const char *action) {
@@ -54,7 +44,6 @@ static bool ends_with_evict(const struct command_call *call) {
 }
 
 static void migrate_slots(struct command_call *call) {
-    if (!require_level(call, "MIGRATESLOTS")) return;
     struct shard own;
     shard_view_read_own(call_client(call), &own);
     struct migration_request request = {.args = call->args + 2,
@@ -63,8 +52,7 @@ static void migrate_slots(struct command_call *call) {
                                         .state = storages_shards(call->storages)};
     struct log_arguments *arguments = begin_substitute(call, "MIGRATE");
     if (!migration_request_translate(&request, arguments, call->reply)) return;
-    if (ends_with_evict(call) && storages_level(call->storages) >= LEVEL_OF_EVICT_OPTION)
-        log_arguments_add(arguments, BYTES("EVICT"));
+    if (ends_with_evict(call)) log_arguments_add(arguments, BYTES("EVICT"));
     substitute(call, arguments);
 }
 
@@ -89,7 +77,6 @@ void cluster_run_getslotmigrations(struct command_call *call) {
 }
 
 static void cancel_migrations(struct command_call *call) {
-    if (!require_level(call, "CANCELSLOTMIGRATIONS")) return;
     if (storages_shards(call->storages) == NULL)
         reply_error(call->reply, "ERR No migrations ongoing");
     else
@@ -101,25 +88,18 @@ void cluster_run_cancelslotmigrations(struct command_call *call) {
 }
 
 /* False after an error reply. */
-static bool require_balancing(struct command_call *call) {
-    if (storages_shards(call->storages) == NULL)
-        reply_error(call->reply, REPLY_NO_OTHER_SHARD);
-    else if (storages_level(call->storages) < LEVEL_OF_BALANCING)
-        reply_error_format(call->reply,
-                           "ERR CLUSTER REBALANCE and DRAIN need feature level %d: upgrade all "
-                           "nodes of all shards, or move slots with CLUSTER MIGRATESLOTS",
-                           LEVEL_OF_BALANCING);
-    else
-        return true;
+static bool require_shards(struct command_call *call) {
+    if (storages_shards(call->storages) != NULL) return true;
+    reply_error(call->reply, REPLY_NO_OTHER_SHARD);
     return false;
 }
 
 static void show_goal(struct command_call *call) {
-    if (require_balancing(call)) balance_reply_status(storages_shards(call->storages), call->reply);
+    if (require_shards(call)) balance_reply_status(storages_shards(call->storages), call->reply);
 }
 
 static void rebalance(struct command_call *call) {
-    if (!require_balancing(call)) return;
+    if (!require_shards(call)) return;
     struct log_arguments *arguments = begin_substitute(call, "REBALANCE");
     if (call->count == 3) log_arguments_add(arguments, BYTES("CANCEL"));
     substitute(call, arguments);
@@ -135,7 +115,7 @@ void cluster_run_rebalance(struct command_call *call) {
 }
 
 static void drain(struct command_call *call) {
-    if (!require_balancing(call)) return;
+    if (!require_shards(call)) return;
     const struct shard_state *state = storages_shards(call->storages);
     bool is_named[SHARD_RECORDS_MAX] = {false};
     struct shard own;
@@ -154,8 +134,7 @@ static void drain(struct command_call *call) {
         if (is_named[i]) ids[count++] = state->records[i].id;
     struct log_arguments *arguments = begin_substitute(call, "DRAIN");
     log_arguments_add(arguments, bytes_of(ids, count * sizeof(*ids)));
-    if (ends_with_evict(call) && balance_has_evict_option(call->storages))
-        log_arguments_add(arguments, BYTES("EVICT"));
+    if (ends_with_evict(call)) log_arguments_add(arguments, BYTES("EVICT"));
     substitute(call, arguments);
 }
 
@@ -168,13 +147,6 @@ void cluster_run_drain(struct command_call *call) {
 
 static void forget_shard(struct command_call *call) {
     bool is_forced = call->count == 4, vacates = call->count == 5;
-    if (!require_level(call, "FORGET")) return;
-    if (vacates && storages_level(call->storages) < LEVEL_OF_CLAIMS) {
-        reply_error_format(call->reply,
-                           "ERR VACANT needs feature level %d: upgrade all nodes of this shard",
-                           LEVEL_OF_CLAIMS);
-        return;
-    }
     struct bytes id = call->args[2];
     struct shard own;
     char uuid[SHARD_UUID_SIZE];
@@ -204,17 +176,7 @@ void cluster_run_forget(struct command_call *call) {
 }
 
 static void unify_catalog(struct command_call *call) {
-    if (storages_shards(call->storages) == NULL) {
-        reply_error(call->reply, REPLY_NO_OTHER_SHARD);
-        return;
-    }
-    if (storages_level(call->storages) < LEVEL_OF_CATALOG) {
-        reply_error_format(
-            call->reply,
-            "ERR CLUSTER UNIFY needs feature level %d: upgrade all nodes of all shards",
-            LEVEL_OF_CATALOG);
-        return;
-    }
+    if (!require_shards(call)) return;
     if (!replica_may_share_catalog(call_server(call)->replica)) {
         reply_error(call->reply, "ERR the password is only in this node's configuration, so other "
                                  "shards would get none: set it with CONFIG SET requirepass first");

@@ -111,7 +111,6 @@ static const char *find_obstacle(const struct command_call *call,
     if (replica_is_witness(server->replica)) return "this node is a witness";
     if (!status_takes_writes(server) || logins_is_unconfirmed(call_session(call)))
         return "this node has no leader, or is not up to date";
-    if (catalog_level(call->storages) < LEVEL_OF_USER_KILLS) return "a node is older than 0.23";
     if (is_for_passwords(filter) && catalog_level(call->storages) < LEVEL_OF_PASSWORD_KILLS)
         return "a node is older than 0.25";
     return NULL;

@@ -4,14 +4,12 @@
  *   users SOURCE HASH NODE RESTRICTS_DEFAULT DIFFER RESTORES
  *   NAME SOURCE VALUE NODE
  *
- * A witness's plan has the line of a setting named "witness", which older versions skip. Release
- * 0.17 also skips an `enabled-modules` with search, so a line without search comes before that. */
+ * A witness's plan has the line of a setting named "witness". */
 #include "src/server/config/bootstrap_plan.h"
 
 #include "base/number.h"
 #include "raft/core/raft.h"
 #include "src/server/config/config_text.h"
-#include "storages/core/command/module_table.h"
 #include "storages/core/structures/settings.h"
 
 static bool is_valid(enum config_id id, int64_t value) {
@@ -28,11 +26,10 @@ bool bootstrap_plan_set(struct bootstrap_plan *plan, struct bytes name,
     return true;
 }
 
-bool bootstrap_plan_keeps_modules(const struct bootstrap_plan *plan, const struct config *config,
-                                  uint32_t level) {
+bool bootstrap_plan_keeps_modules(const struct bootstrap_plan *plan, const struct config *config) {
     bool is_planned =
         plan != NULL && plan->settings[CONFIG_ENABLED_MODULES_ROW].source == SETTING_FROM_FILE;
-    return level >= LEVEL_OF_MODULES && (is_planned || config_chooses_modules(config));
+    return is_planned || config_chooses_modules(config);
 }
 
 void bootstrap_plan_replies(const struct bootstrap_plan *plan, bool is_new_cluster,
@@ -114,21 +111,6 @@ bool bootstrap_plan_merge(const struct bootstrap_plan *plans, uint32_t count,
 
 /* --- encoding --------------------------------------------------------------------------------- */
 
-static void encode_setting(enum config_id id, const struct planned_setting *setting, int64_t value,
-                           struct buffer *out) {
-    buffer_append_format(out, "%s %d %lld %u\n", config_rows[id].name, (int)setting->source,
-                         (long long)value, setting->node);
-}
-
-/* An older node skips a value with modules that it does not know, and takes the line before it. */
-static void encode_older_modules(const struct planned_setting *setting, struct buffer *out) {
-    for (uint32_t level = LEVEL_OF_MODULES; level < LEVEL_NEWEST; level++) {
-        int64_t known = setting->value & modules_of_level(level);
-        if (known != (setting->value & modules_of_level(level + 1)))
-            encode_setting(CONFIG_ENABLED_MODULES_ROW, setting, known, out);
-    }
-}
-
 void bootstrap_plan_encode(const struct bootstrap_plan *plan, struct buffer *out) {
     buffer_append_format(out, "users %d %lld %u %d %d %d\n", (int)plan->users,
                          (long long)plan->users_hash, plan->users_node, plan->restricts_default,
@@ -137,8 +119,8 @@ void bootstrap_plan_encode(const struct bootstrap_plan *plan, struct buffer *out
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         const struct planned_setting *setting = &plan->settings[id];
         if (setting->source == SETTING_DEFAULT) continue;
-        if (id == CONFIG_ENABLED_MODULES_ROW) encode_older_modules(setting, out);
-        encode_setting(id, setting, setting->value, out);
+        buffer_append_format(out, "%s %d %lld %u\n", config_rows[id].name, (int)setting->source,
+                             (long long)setting->value, setting->node);
     }
 }
 

@@ -42,10 +42,8 @@ bool bootstrap_plan_merge(const struct bootstrap_plan *plans, uint32_t count,
 
 bool bootstrap_plans_have_data_node(const struct bootstrap_plan *plans, uint32_t count);
 
-/* Whether the operator has chosen the modules, and a log of this feature level can say so
- * (SOURCE_KEEP_MODULES). `plan` may be NULL. */
-bool bootstrap_plan_keeps_modules(const struct bootstrap_plan *plan, const struct config *config,
-                                  uint32_t level);
+/* Whether the operator has chosen the modules (SOURCE_KEEP_MODULES). `plan` may be NULL. */
+bool bootstrap_plan_keeps_modules(const struct bootstrap_plan *plan, const struct config *config);
 /* Assigns the planned `redis-compatibility` and `redis-version`. Their defaults apply only to a new
  * cluster, because the scripts of another may have stored numbers in the form of Redis 7.0. */
 struct storages_settings;

@@ -5,7 +5,6 @@
 #include "src/server/peer/identity.h"
 #include "src/server/peer/profile.h"
 #include "storages/core/cluster/shard_members.h"
-#include "storages/core/command/levels.h"
 
 static bool check_cluster_mode(const struct config *config, struct buffer *error) {
     if (!CONFIG_IS_ON(config, CLUSTER_ENABLED)) return true;
@@ -14,10 +13,6 @@ static bool check_cluster_mode(const struct config *config, struct buffer *error
                                     "cluster-enabled, and turn it on after the cut-over");
     else if (CONFIG_NUMBER(config, CLUSTER_DATABASES) > 1)
         buffer_append_format(error, "cluster mode has only database 0: remove cluster-databases");
-    else if (CONFIG_NUMBER(config, RAFT_PEER_PROTOCOL) < LEVEL_OF_SLOTS)
-        buffer_append_format(error,
-                             "cluster-enabled needs feature level %d: remove raft-peer-protocol",
-                             LEVEL_OF_SLOTS);
     else
         return true;
     return false;

@@ -24,21 +24,16 @@ void cluster_settings_refresh(struct server *server) {
         cluster_settings_refresh_row(server, id);
 }
 
-/* A member that does not know it would go on with another state (docs/internals/versioning.md). */
-bool cluster_settings_are_held_back(const struct server *server) {
-    return replica_older_members(server->replica, LEVEL_RELEASED) != 0;
-}
-
 static bool is_held_back(const struct server *server, enum config_id id) {
-    return setting_is_held_back(replica_storages(server->replica), id,
-                                cluster_settings_are_held_back(server));
+    return setting_is_held_back(replica_storages(server->replica), id);
 }
 
 const char *cluster_settings_problem(struct server *server, const struct config *wanted) {
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
         if (is_cluster_setting(server, id) &&
             wanted->values[id].number != value_of_cluster(server, id) && is_held_back(server, id))
-            return setting_older_member;
+            return "ERR a member runs an older version that does not know this, or has not been "
+                   "heard of since this node's start: bring all nodes to one version first";
     return NULL;
 }
 
@@ -53,13 +48,11 @@ uint32_t cluster_settings_arguments(struct server *server, struct config *wanted
         if (!is_cluster_setting(server, id) || is_held_back(server, id)) continue;
         int64_t value = value_of_cluster(server, id);
         if (wanted->values[id].number == value && !is_forced[id]) continue;
-        setting_add_pair(replica_storages(server->replica), wanted, id, wanted->values[id].number,
-                         command);
+        setting_add_pair(wanted, id, wanted->values[id].number, command);
         wanted->values[id].number = value;
     }
     if (is_forced[CONFIG_MAXMEMORY_ROW])
-        setting_add_pair(replica_storages(server->replica), wanted, CONFIG_MAXMEMORY_ROW,
-                         config_maxmemory_setting(wanted), command);
+        setting_add_pair(wanted, CONFIG_MAXMEMORY_ROW, config_maxmemory_setting(wanted), command);
     log_arguments_end(command);
     *arguments = command->args;
     return command->count == none ? 0 : command->count;

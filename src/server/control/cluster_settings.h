@@ -15,7 +15,5 @@ uint32_t cluster_settings_arguments(struct server *server, struct config *wanted
                                     const bool is_forced[CONFIG_ROW_COUNT],
                                     const struct bytes **arguments);
 
-/* Whether a member may run the first release, which knows no newer setting. */
-bool cluster_settings_are_held_back(const struct server *server);
 /* Why the differences can't be told; NULL: they can. */
 const char *cluster_settings_problem(struct server *server, const struct config *wanted);

@@ -33,8 +33,7 @@ uint32_t server_unfit(const struct server *server) {
     return unfit;
 }
 
-/* Without a preferred node to wait for, replica-priority 0 would only delay elections. An older
- * member, which reports no priority, would never transfer leadership to a node with this flag. */
+/* Without a preferred node to wait for, replica-priority 0 would only delay elections. */
 static bool is_last_choice(const struct server *server) {
     bool has_priority = CONFIG_NUMBER(&server->config, REPLICA_PRIORITY) != 0 ||
                         config_is_witness(&server->config) || promotion_is_active(server);
@@ -44,8 +43,7 @@ static bool is_last_choice(const struct server *server) {
     for (uint32_t i = node_figures_list(server, nodes); i-- > 0;) {
         struct profile profile;
         if (nodes[i].is_self || !nodes[i].is_reachable) continue;
-        if (!profiles_find(server, &nodes[i].member, &profile) || !profile.has_priority)
-            return false;
+        if (!profiles_find(server, &nodes[i].member, &profile)) return false;
         has_preferred |=
             nodes[i].standing == RAFT_VOTER && !nodes[i].is_witness && profile.priority != 0;
     }

@@ -12,7 +12,6 @@
 #include "src/server/client/client.h"
 #include "src/server/config/claim_directives.h"
 #include "src/server/config/daemon.h"
-#include "src/server/control/cluster_settings.h"
 #include "src/server/control/record_file.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/monitor/service_status.h"
@@ -71,7 +70,6 @@ static struct startup_facts gather_facts(const struct server *server) {
     facts.has_passed_maxmemory = driver->maxmemory_barrier != 0 &&
                                  replica_barrier_is_passed(replica, driver->maxmemory_barrier);
     facts.level_may_rise = replica_level_may_rise(replica);
-    facts.has_first_release = cluster_settings_are_held_back(server);
     facts.members = replica_members(replica);
     facts.witnesses = replica_witnesses(replica);
     facts.is_writing_users = !auth_cache_is_current(server);

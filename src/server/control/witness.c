@@ -10,16 +10,9 @@
 /* --- start-up --------------------------------------------------------------------------------- */
 
 bool witness_check_config(const struct config *config, struct buffer *error) {
-    if (!config_is_witness(config)) return true;
-    if (CONFIG_NUMBER(config, RAFT_PEER_PROTOCOL) < LEVEL_OF_WITNESSES)
-        buffer_append_format(error,
-                             "a witness needs peer protocol version %d: remove raft-peer-protocol",
-                             LEVEL_OF_WITNESSES);
-    else if (CONFIG_STRING(config, REPLICAOF)[0] != '\0')
-        buffer_append_format(error, "a witness can't follow a Redis: remove replicaof here, and "
-                                    "set it on the data nodes");
-    else
-        return true;
+    if (!config_is_witness(config) || CONFIG_STRING(config, REPLICAOF)[0] == '\0') return true;
+    buffer_append_format(error, "a witness can't follow a Redis: remove replicaof here, and set it "
+                                "on the data nodes");
     return false;
 }
 

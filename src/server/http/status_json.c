@@ -591,7 +591,6 @@ static void put_shard(const struct observation *now, const struct shard_state *s
     put_text(out, "condition", shard_verdict_name(overview.verdict));
     put_text(out, "catalog", shard_sharing_name(overview.sharing));
     put_text(out, "figures", shard_freshness_name(overview.freshness));
-    put_flag(out, "is_older", overview.is_older);
     if (overview.figures != NULL) put_shard_figures(overview.figures, out);
     put_number(out, "nodes", index == SHARD_SELF ? count_data_nodes(&now->members) : shard.nodes);
     put_number(out, "slots", shard_state_count_slots(state, index));

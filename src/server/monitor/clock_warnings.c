@@ -10,21 +10,6 @@ enum {
     ERROR_US = 5 * 1000 * 1000, /* for so long, lest a step be told before the cluster follows */
 };
 
-/* Below LEVEL_OF_DATES log time follows the leader's wall clock. */
-static void note_jump(struct clock_warnings *logged, struct server *server) {
-    uint64_t ahead_ms = replica_clock_ahead_ms(server->replica);
-    bool is_ahead = ahead_ms > 0;
-    if (is_ahead == logged->is_ahead) return;
-    logged->is_ahead = is_ahead;
-    if (is_ahead)
-        log_line(&server->log, LOG_LEVEL_WARNING,
-                 "This machine's clock is %llu ms ahead of log time: keys expire by log time, "
-                 "which runs 10%% faster until it has caught up",
-                 (unsigned long long)ahead_ms);
-    else
-        log_line(&server->log, LOG_LEVEL_NOTICE, "Log time has caught up with the clock");
-}
-
 static void note_offset(struct clock_warnings *logged, struct server *server) {
     int64_t offset_ms = storages_offset_ms(replica_storages(server->replica));
     int64_t moved_ms = offset_ms - logged->offset_ms;
@@ -59,7 +44,6 @@ static void note_error(struct clock_warnings *logged, struct server *server) {
 
 void clock_warnings_log(struct clock_warnings *logged, struct server *server) {
     if (!server->startup->is_ready) return; /* What is being caught up with is old. */
-    note_jump(logged, server);
     note_offset(logged, server);
     note_error(logged, server);
 }

@@ -6,7 +6,6 @@
 
 /* What has been logged so far. Starts zeroed. */
 struct clock_warnings {
-    bool is_ahead; /* this machine's clock is ahead of the log's time */
     bool offset_is_known;
     int64_t offset_ms;
     bool is_wrong;           /* this machine's clock differs from the cluster's wall time */

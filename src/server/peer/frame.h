@@ -26,13 +26,13 @@ enum frame_kind {
     FRAME_ANSWER,
     FRAME_ADDRESS, /* port 2, host */
     FRAME_JOIN,    /* joining.h: the question */
-    FRAME_JOINED,  /* the answer; from version 24 on, an empty one from the admitted node */
-    FRAME_PLAN,    /* bootstrap_plan.h; from version 8 on. An empty one asks for it */
-    /* Between shards, from version 12 on (peer_shards.c). */
+    FRAME_JOINED,  /* the answer, or an empty receipt from the admitted node */
+    FRAME_PLAN,    /* bootstrap_plan.h. An empty one asks for it */
+    /* Between shards (peer_shards.c). */
     FRAME_INTRODUCTION, /* the format of FRAME_JOIN: the sender's address, and the one it dialled */
     FRAME_DEFERRAL,     /* a text: like FRAME_REFUSAL, but the cause passes by itself */
     FRAME_MESSAGE,      /* the head is the XXH3 of the message, which follows it */
-    FRAME_PING,         /* empty; from version 23 on (peer_silence.c) */
+    FRAME_PING,         /* empty (peer_silence.c) */
 };
 
 /* Room for the header in an empty buffer; the head is appended next. */

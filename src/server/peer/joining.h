@@ -14,8 +14,8 @@ struct joining_question {
     struct identity_member self;       /* uuid, host, port; the id is open */
     char via_host[IDENTITY_HOST_SIZE]; /* how the member that is asked was reached */
     uint16_t via_port;
-    bool is_witness;    /* one more byte, which only members from LEVEL_OF_WITNESSES accept */
-    bool replaces_lost; /* raft-replace-lost; another byte, from peer protocol 24 */
+    bool is_witness;    /* one more byte */
+    bool replaces_lost; /* raft-replace-lost; another byte */
     uint32_t protocol;  /* not in the bytes: spoken on the link by which they came */
 };
 

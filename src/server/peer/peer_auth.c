@@ -16,8 +16,6 @@
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers_internal.h"
 
-enum { PROTOCOL_ADDRESS = 3 }; /* the version that brought FRAME_ADDRESS */
-
 static enum handshake_side own_side(const struct link *link) {
     return link->accepted ? HANDSHAKE_ACCEPTOR : HANDSHAKE_DIALLER;
 }
@@ -304,8 +302,7 @@ bool dialler_takes_welcome(struct link *link) {
         ask_as_guest(link);
         return link->stream.fd >= 0;
     }
-    bool wants_address = link->purpose == LINK_CONTROL && link->protocol >= PROTOCOL_ADDRESS;
-    if (wants_address) send_address(link);
+    if (link->purpose == LINK_CONTROL) send_address(link);
     if (link->stream.fd >= 0) tell_up_or_down(link->peers, link->position);
     return link->stream.fd >= 0;
 }

@@ -14,9 +14,6 @@
 #include "src/server/config/bootstrap_plan.h"
 #include "src/server/os/clock.h"
 #include "src/server/peer/peers_internal.h"
-#include "storages/core/command/levels.h"
-
-enum { PROTOCOL_OF_PLANS = 8, PROTOCOL_OF_REJOINS = 24 };
 
 static const double founding_seconds = 0.1;
 static const double question_seconds = 5; /* an accepted FOUNDING link ends after such a silence */
@@ -64,8 +61,7 @@ static void ask_to_join(struct link *link) {
     struct joining_question question = {.self = {.port = peers->config.own.port},
                                         .via_port = via->port,
                                         .is_witness = is_witness(peers)};
-    question.replaces_lost = CONFIG_IS_ON(peers->config.directives, RAFT_REPLACE_LOST) &&
-                             link->protocol >= PROTOCOL_OF_REJOINS;
+    question.replaces_lost = CONFIG_IS_ON(peers->config.directives, RAFT_REPLACE_LOST);
     memcpy(question.self.host, peers->config.own.host, sizeof(question.self.host));
     memcpy(question.self.uuid, own(peers)->node, sizeof(question.self.uuid));
     memcpy(question.via_host, via->host, sizeof(question.via_host));
@@ -113,8 +109,7 @@ static void note_rejection(struct link *link, const char *text) {
 static void send_receipts(struct peers *peers) {
     for (uint32_t i = 0; i < peers->config.list_count; i++) {
         struct link *link = peers->config.joins ? &peers->peer[i].control : &peers->peer[i].bulk;
-        if (link->purpose == LINK_JOIN && link->state == LINK_READY &&
-            link->protocol >= LEVEL_OF_JOIN_RECEIPTS)
+        if (link->purpose == LINK_JOIN && link->state == LINK_READY)
             send_text_frame(link, FRAME_JOINED, BYTES(""));
     }
 }
@@ -299,32 +294,12 @@ void guest_forget_answer(struct peers *peers, uint32_t position) {
 
 static void ask_to_found(struct link *link) {
     const struct peers *peers = link->peers;
-    bool wants_plan = peers->config.plan != NULL && link->protocol >= PROTOCOL_OF_PLANS &&
-                      !peers->guest->has_plan[link->position];
+    bool wants_plan = peers->config.plan != NULL && !peers->guest->has_plan[link->position];
     if (wants_plan) send_text_frame(link, FRAME_PLAN, BYTES(""));
     if (link->stream.fd >= 0) send_answer(link);
 }
 
-/* It would take a witness for a data node. A bootstrap needs an answer to each node's question, so
- * none happens. */
-static void refuse_older_node(struct link *link) {
-    struct peers *peers = link->peers;
-    const struct founding_address *address = &peers->config.list[link->position];
-    char text[FOUNDING_TEXT_SIZE];
-    if (peers->guest->decided) return;
-    snprintf(text, sizeof(text),
-             "a witness needs peer protocol version %d on every member, but %s:%u supports only "
-             "%u: upgrade that node first, or start this one with raft-role data",
-             LEVEL_OF_WITNESSES, address->host, address->port, link->protocol);
-    peers->guest->decided = true;
-    peers->handlers.refused(peers->handlers.context, text);
-}
-
 void ask_as_guest(struct link *link) {
-    if (is_witness(link->peers) && link->protocol < LEVEL_OF_WITNESSES) {
-        refuse_older_node(link);
-        return;
-    }
     if (link->purpose == LINK_JOIN)
         ask_to_join(link);
     else

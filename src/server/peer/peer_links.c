@@ -21,7 +21,6 @@
 #include "src/server/peer/watchdog.h"
 
 enum {
-    PROTOCOL_BUSY = 3,   /* the version that brought BUSY */
     UNPROVED_MAX = 64,   /* accepted connections that have not proved who they are */
     GREETINGS_MAX = 128, /* TLS handshakes under way, also of links that were closed meanwhile */
     UNPROVED_FRAME_MAX = 8192, /* bytes */
@@ -101,7 +100,7 @@ void link_ready(struct link *link) {
         peer->status.connects++;
         peer->status.protocol = link->protocol;
         peer->problem[0] = '\0';
-        if (link_is_watched(link) && link->protocol >= PROTOCOL_BUSY)
+        if (link_is_watched(link))
             watchdog_open_line(peers->config.watchdog, link->position + 1, &link->stream);
     } else if (is_guest(link)) {
         await_question(link);
@@ -408,8 +407,8 @@ static void on_readable(struct ev_loop *loop, ev_io *watcher, int events) {
 
 /* --- connecting ------------------------------------------------------------------------------ */
 
-/* For nodes that answer no ping (peer_silence.c): TCP alone would try the old connection to a lost
- * machine for minutes, at ever longer intervals. */
+/* TCP alone would try the connection to a lost machine for minutes, at ever longer intervals, and
+ * peer_silence.c waits two minutes for an accepted link between shards. */
 static void set_socket_options(const struct peers *peers, int fd) {
     int patience_ms = (int)peers->config.patience_ms;
     int idle_s = patience_ms / 2000, pause_s = 1;

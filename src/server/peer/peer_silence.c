@@ -8,16 +8,12 @@
 
 #include "src/replica/consensus/presence.h"
 #include "src/server/peer/peers_internal.h"
-#include "storages/core/command/levels.h"
 
-enum {
-    PROTOCOL_OF_PINGS = 23,
-    /* Other shards are not notified of a busy node. Its dialler closes an idle link after 60 s. */
-    ACCEPTED_SHARD_TICKS = 120,
-};
+/* Other shards are not notified of a busy node. Its dialler closes an idle link after 60 s. */
+enum { ACCEPTED_SHARD_TICKS = 120 };
 
 bool link_has_pings(const struct link *link) {
-    return link->state == LINK_READY && !is_guest(link) && link->protocol >= PROTOCOL_OF_PINGS;
+    return link->state == LINK_READY && !is_guest(link);
 }
 
 void silence_note_control_frame(struct link *link, const struct frame *frame) {
@@ -45,7 +41,6 @@ static void send_ping(struct link *link) {
 }
 
 static void redial(struct link *link) {
-    if (link->state != LINK_READY) return;
     struct peer *peer = peer_of(link);
     char text[FOUNDING_TEXT_SIZE];
     snprintf(text, sizeof(text), "%s:%u has been silent for %u s: connecting again",
@@ -59,24 +54,11 @@ static void tick_dialled(struct link *link) {
     bool must_encrypt = config_link_tls(link->peers->config.directives) == CONFIG_TLS_AUTO;
     /* CONFIG SET has closed the plain port. */
     if (must_encrypt && link->state == LINK_READY && link->stream.tls == NULL) link_close(link);
-    if (link->state != LINK_READY || (!link_has_pings(link) && !is_guest(link))) return;
+    if (link->state != LINK_READY) return;
     if (!is_busy(peer_of(link)) && ++link->silent_ticks > patience_ticks(link->peers))
         redial(link);
     else
         send_ping(link);
-}
-
-/* An older member answers no ping, but sends its profile on its own control link every second. If
- * that link is silent, this node's links to it have probably met the same fate. */
-static void give_up_older_member(struct link *control) {
-    struct peers *peers = control->peers;
-    struct peer *peer = &peers->peer[control->position - 1];
-    for (struct link *link = peers->accepted; link != NULL; link = link->next_accepted)
-        link->is_given_up |= link->position == control->position && link->purpose == LINK_BULK &&
-                             link->silent_ticks >= patience_ticks(peers);
-    if (!peer->used) return;
-    redial(&peer->control);
-    redial(&peer->bulk);
 }
 
 static void tick_accepted(struct link *link) {
@@ -84,10 +66,7 @@ static void tick_accepted(struct link *link) {
     if (link->state != LINK_READY || is_guest(link)) return; /* These have their own timer. */
     bool is_shard = link->purpose == LINK_SHARD;
     if (!is_shard && is_busy(&peers->peer[link->position - 1])) return;
-    bool has_profiles = link->purpose == LINK_CONTROL && link->protocol >= LEVEL_OF_REPLICATION;
-    bool is_late = ++link->silent_ticks > (is_shard ? ACCEPTED_SHARD_TICKS : patience_ticks(peers));
-    if (is_late && has_profiles && !link_has_pings(link)) give_up_older_member(link);
-    if (link->is_given_up || (is_late && (is_shard || has_profiles || link_has_pings(link))))
+    if (++link->silent_ticks > (is_shard ? ACCEPTED_SHARD_TICKS : patience_ticks(peers)))
         link_close(link);
     else if (link->silent_ticks == 1) /* Bytes have arrived since the last tick. */
         send_ping(link);

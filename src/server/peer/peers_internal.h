@@ -32,7 +32,6 @@ struct link {
     struct destination *destination; /* a dialled LINK_SHARD has this in place of a position */
     uint64_t used_us;                /* LINK_SHARD: when a message last arrived or was queued */
     uint32_t silent_ticks;           /* since anything arrived */
-    bool is_given_up;                /* acceptor: to be closed at its next tick */
     /* The other end's IP address, kept because a socket that was reset no longer reports it. */
     char address[INET6_ADDRSTRLEN];
     ev_io reader, writer;

@@ -47,7 +47,8 @@ static void append_failover(struct buffer *out, struct profile_failover failover
 void profile_encode(const struct profile *profile, struct buffer *out) {
     const uint16_t ports[] = {profile->port, profile->tls_port, profile->sentinel_port,
                               profile->sentinel_tls_port, profile->http_port};
-    int flags = (profile->serves ? FLAG_SERVES : 0) | (profile->is_stopping ? FLAG_STOPPING : 0);
+    int flags = FLAG_PRIORITY | (profile->serves ? FLAG_SERVES : 0) |
+                (profile->is_stopping ? FLAG_STOPPING : 0);
     const struct profile_announcement *cluster = &profile->cluster;
     bool announces = cluster->port != 0 || cluster->tls_port != 0 || cluster->host[0] != '\0' ||
                      cluster->hostname[0] != '\0';
@@ -56,7 +57,6 @@ void profile_encode(const struct profile *profile, struct buffer *out) {
     if (profile->standalone_port != 0 || profile->standalone_tls_port != 0)
         flags |= FLAG_STANDALONE;
     if (profile->breakage[0] != '\0') flags |= FLAG_BREAKAGE;
-    if (profile->has_priority) flags |= FLAG_PRIORITY;
     if (!profile_failover_equal(profile->failover, (struct profile_failover){0}))
         flags |= FLAG_FAILOVER;
     buffer_append_byte(out, (char)flags);
@@ -73,7 +73,7 @@ void profile_encode(const struct profile *profile, struct buffer *out) {
     if ((flags & FLAG_STANDALONE) != 0)
         append_ports(out, profile->standalone_port, profile->standalone_tls_port);
     if ((flags & FLAG_BREAKAGE) != 0) append_text(out, profile->breakage);
-    if (profile->has_priority) buffer_append_u32(out, profile->priority);
+    buffer_append_u32(out, profile->priority);
     if ((flags & FLAG_FAILOVER) != 0) append_failover(out, profile->failover);
     if (profile->redis_replicas != 0) buffer_append(out, &profile->redis_replicas, 2);
 }
@@ -128,7 +128,6 @@ enum error profile_decode(struct bytes body, struct profile *profile) {
         .serves = (body.data[0] & FLAG_SERVES) != 0,
         .is_stopping = (body.data[0] & FLAG_STOPPING) != 0,
         .is_working_witness = (body.data[0] & FLAG_WORKING_WITNESS) != 0,
-        .has_priority = (body.data[0] & FLAG_PRIORITY) != 0,
         .port = load_u16(ports),
         .tls_port = load_u16(ports + 2),
         .sentinel_port = load_u16(ports + 4),
@@ -146,8 +145,7 @@ enum error profile_decode(struct bytes body, struct profile *profile) {
         error = take_ports(&rest, &decoded.standalone_port, &decoded.standalone_tls_port);
     if (error == ERROR_NONE && (body.data[0] & FLAG_BREAKAGE) != 0)
         error = take_text(&rest, decoded.breakage, sizeof(decoded.breakage));
-    if (error == ERROR_NONE && decoded.has_priority)
-        error = take_priority(&rest, &decoded.priority);
+    if (error == ERROR_NONE) error = take_priority(&rest, &decoded.priority);
     if (error == ERROR_NONE && (body.data[0] & FLAG_FAILOVER) != 0)
         error = take_failover(&rest, &decoded.failover);
     if (error == ERROR_NONE && rest.size >= 2) decoded.redis_replicas = load_u16(rest.data);

@@ -6,7 +6,7 @@
  *
  *   offset  size  field
  *        0     1  flags: 1 serves, 2 is stopping, 4 has an announcement, 8 is a working witness,
- *                 16 has a standalone port, 32 has a breakage, 64 has a priority,
+ *                 16 has a standalone port, 32 has a breakage, 64 is always set,
  *                 128 has a failover
  *        1    10  port, tls_port, sentinel_port, sentinel_tls_port, http_port
  *       11     8  applied index; of a witness, the index up to which it has scanned the log
@@ -14,7 +14,7 @@
  *                 with flag 4: its port and tls_port (2 bytes each), its host and hostname
  *                 with flag 16: standalone_port and standalone_tls_port (2 bytes each)
  *                 with flag 32: that text
- *                 with flag 64: the priority (4 bytes)
+ *                 the priority (4 bytes)
  *                 with flag 128: refuses_flushes, has_cut_over, primary (1 byte each), term (8)
  *                 unless it is 0: the number of Redis replicas (2 bytes)
  *
@@ -56,7 +56,6 @@ struct profile {
     uint16_t port, tls_port, sentinel_port, sentinel_tls_port, http_port; /* 0: none */
     uint16_t standalone_port, standalone_tls_port; /* 0: standalone clients use the first two */
     uint64_t applied_index;
-    bool has_priority; /* an older version reports none */
     uint32_t priority; /* replica-priority, or 0 with raft-priority 0 or RESTRICT_PROMOTED */
     char run_id[PROFILE_RUN_ID_SIZE];
     char version[PROFILE_VERSION_SIZE];

@@ -106,7 +106,6 @@ bool bootstrap_take_backup(struct server *server, const struct rdb_reader *reade
                            struct storages *storages) {
     struct bootstrap_plan *own = &server->bootstrap->own;
     struct bytes users;
-    if (CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL) < LEVEL_OF_PARITY) return true;
     bool is_memory_only = config_is_memory_only(&server->config);
     take_settings(own, reader, storages_settings(storages), is_memory_only);
     if (is_memory_only) return true; /* As in Redis, its users come from its configuration. */
@@ -120,28 +119,18 @@ bool bootstrap_take_backup(struct server *server, const struct rdb_reader *reade
     return true;
 }
 
-/* A node that was set back to an older release could not read them in the first snapshot. */
 bool bootstrap_take_feeds(struct server *server, const struct rdb_reader *reader,
                           struct storages *storages) {
     struct bytes feeds;
     if (!rdb_reader_find_pair(reader, BYTES(RDB_AUX_FEEDS), &feeds)) return true;
-    if (CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL) < LEVEL_OF_REPLICATION) {
-        log_line(
-            &server->log, LOG_LEVEL_WARNING,
-            "The backup's change feeds are not restored, because raft-peer-protocol is below %d",
-            LEVEL_OF_REPLICATION);
-        return true;
-    }
-    log_line(&server->log, LOG_LEVEL_NOTICE,
-             "Restoring the backup's change feeds: every node needs version 0.10 or newer");
+    log_line(&server->log, LOG_LEVEL_NOTICE, "Restoring the backup's change feeds");
     return storages_restore_feeds(storages, feeds);
 }
 
 void bootstrap_prefer_replies(struct server *server, bool is_redis_8) {
     struct planned_setting *setting =
         &server->bootstrap->own.settings[CONFIG_REDIS_COMPATIBILITY_ROW];
-    bool has_level = CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL) >= LEVEL_OF_REDIS_8;
-    if (has_level && setting->source == SETTING_DEFAULT)
+    if (setting->source == SETTING_DEFAULT)
         *setting = (struct planned_setting){.source = SETTING_FROM_BACKUP,
                                             .value = is_redis_8 ? COMPATIBILITY_REDIS_8
                                                                 : COMPATIBILITY_REDIS_7_0};

@@ -2,10 +2,9 @@
  *
  * The merged plan is stored in the file `bootstrap` before the node's identity, so that it survives
  * a crash. It is removed once the log contains the users and the settings. There is no such file if
- * all nodes have the same configuration and no backup is restored, or if a node is older than
- * feature level 8. In those cases the first leader uses its own files. A node with the directive
- * `replicaof` keeps the file in the first case too, so that a restart cannot lose the directive
- * before it is in the log. */
+ * all nodes have the same configuration and no backup is restored. The first leader then uses its
+ * own files. A node with the directive `replicaof` keeps the file in that case too, so that a
+ * restart cannot lose the directive before it is in the log. */
 #pragma once
 
 #include "src/server/config/bootstrap_plan.h"

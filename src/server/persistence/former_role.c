@@ -84,16 +84,11 @@ bool former_role_follow(const struct server *server, struct storages *storages,
     const struct bytes words[] = {bytes_of(address, (size_t)(space - address)),
                                   bytes_of_text(space + 1)};
     struct source_request request;
-    const char *problem = NULL;
-    if (source_parse_request(words, COUNT_OF(words), &request) != NULL)
-        problem = "correct the host in replicaof";
-    else if (CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL) < LEVEL_OF_REPLICATION)
-        problem = "remove raft-peer-protocol";
-    if (problem != NULL) {
-        buffer_append_format(
-            error,
-            "%s has the data of a replica, but can't follow its primary: %s (see " REPLICA_PAGE ")",
-            server->directory, problem);
+    if (source_parse_request(words, COUNT_OF(words), &request) != NULL) {
+        buffer_append_format(error,
+                             "%s has the data of a replica, but can't follow its primary: correct "
+                             "the host in replicaof (see " REPLICA_PAGE ")",
+                             server->directory);
         return false;
     }
     source_follow(storages, request.address, true);

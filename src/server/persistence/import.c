@@ -32,7 +32,6 @@
 #include "storages/core/structures/settings.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/generic/enabled_modules.h"
-#include "storages/search/schema/schema_set.h"
 #include "storages/shards/claim_commands.h"
 #include "storages/snapshot/aof_read.h"
 #include "storages/snapshot/rdb_read.h"
@@ -174,65 +173,13 @@ static void take_digest(struct import *import) {
     storages_mix_digest(import->storages, import->digest);
 }
 
-/* The first snapshot would be unreadable for a node that was set back to an older release. */
-static bool needs_higher_level(const struct import *import) {
-    return CONFIG_NUMBER(&import->server->config, RAFT_PEER_PROTOCOL) < LEVEL_OF_REDIS_8 &&
-           rdb_file_version(import->storages) > RDB_VERSION;
-}
-
-static bool fail_for_level(struct import *import) {
-    import->failed = true;
-    buffer_append_format(import->error,
-                         "%s/%s has hash fields with an expiry, which need feature level %d: "
-                         "remove raft-peer-protocol",
-                         import->server->directory, import->name, LEVEL_OF_REDIS_8);
-    return true;
-}
-
-/* True if it has failed. */
-static bool lacks_level_of_indexes(struct import *import) {
-    uint32_t level = schemas_level(import->storages);
-    if (CONFIG_NUMBER(&import->server->config, RAFT_PEER_PROTOCOL) >= level) return false;
-    import->failed = true;
-    buffer_append_format(import->error,
-                         "%s/%s has search indexes, which need feature level %u: remove "
-                         "raft-peer-protocol, or drop them with hamok-server --convert-dump "
-                         "(see " IMPORT_MANUAL_PAGE ")",
-                         import->server->directory, import->name, level);
-    return true;
-}
-
-/* True if it has failed. */
-static bool lacks_level_of_type(struct import *import) {
-    uint32_t level = (uint32_t)CONFIG_NUMBER(&import->server->config, RAFT_PEER_PROTOCOL);
-    const struct item_class *class =
-        level < LEVEL_NEWEST ? rdb_class_above_level(import->storages, level) : NULL;
-    if (class == NULL) return false;
-    import->failed = true;
-    buffer_append_format(import->error,
-                         "%s/%s has keys of the type %s, which feature level %u lacks: remove "
-                         "raft-peer-protocol, or drop them with hamok-server --convert-dump "
-                         "(see " IMPORT_MANUAL_PAGE ")",
-                         import->server->directory, import->name, class->name, level);
-    return true;
-}
-
-/* True if it has failed. The readers have turned the modules on if the data uses one. The first
- * snapshot must not have that setting, which enters the log with the others. */
-static bool take_modules(struct import *import) {
-    if (lacks_level_of_indexes(import)) return true;
+/* The readers have turned the modules on if the data uses one. The first snapshot must not have
+ * that setting, which enters the log with the others. */
+static void take_modules(struct import *import) {
     uint8_t modules = (uint8_t)storages_settings(import->storages)->enabled_modules;
-    if (modules == 0) return false;
+    if (modules == 0) return;
     storages_set_modules(import->storages, 0);
     bootstrap_need_modules(import->server, modules);
-    if (CONFIG_NUMBER(&import->server->config, RAFT_PEER_PROTOCOL) >= LEVEL_OF_MODULES)
-        return lacks_level_of_type(import);
-    import->failed = true;
-    buffer_append_format(import->error,
-                         "%s/%s has JSON documents, filters or sketches, which need feature level "
-                         "%d: remove raft-peer-protocol",
-                         import->server->directory, import->name, LEVEL_OF_MODULES);
-    return true;
 }
 
 /* True if it has failed. The node would otherwise start without the mode that it was given. */
@@ -242,8 +189,7 @@ static bool conflicts_with_cluster_mode(struct import *import) {
     if (!CONFIG_IS_ON(config, CLUSTER_ENABLED)) return false;
     /* The standalone port of a restored shard's cluster may be on the nodes of other shards. */
     bool keeps_databases =
-        CONFIG_NUMBER(config, RAFT_PEER_PROTOCOL) >= LEVEL_OF_WHOLE_DATABASES &&
-        (client_ports_have_standalone(config) || storages_shards(import->storages) != NULL);
+        client_ports_have_standalone(config) || storages_shards(import->storages) != NULL;
     const char *obstacle = cluster_mode_obstacle(import->storages, keeps_databases, room);
     if (obstacle == NULL) return false;
     import->failed = true;
@@ -328,9 +274,9 @@ static bool finish_reading(struct import *import) {
         return fail(import, "its users are corrupt");
     if (!bootstrap_take_feeds(import->server, import->reader, import->storages))
         return fail(import, "its change feeds are corrupt");
-    if (needs_higher_level(import)) return fail_for_level(import);
     storages_need_modules(import->storages, rdb_reader_statistics(import->reader).modules);
-    if (take_modules(import) || conflicts_with_cluster_mode(import)) return true;
+    take_modules(import);
+    if (conflicts_with_cluster_mode(import)) return true;
     if (has_bad_library(import, rdb_reader_is_ours(import->reader))) return true;
     /* A durable node's dump is a backup. Without a log, it is also how a replica restarts. */
     bool may_follow =
@@ -399,13 +345,13 @@ static bool read_piece(struct import *import) {
 
 static bool finish_log(struct import *import) {
     struct aof_statistics statistics = aof_reader_statistics(import->log_reader);
-    if (needs_higher_level(import)) return fail_for_level(import);
     if (storages_settings(import->storages)->enabled_modules & MODULE_VECTOR_SETS)
         log_line(&import->server->log, LOG_LEVEL_WARNING,
                  "Redis 8.8 does not log a VADD that replaces an element, so %s may have older "
                  "vectors and attributes: if programs replace elements, import a dump instead",
                  import->name);
-    if (take_modules(import) || has_bad_library(import, false)) return true;
+    take_modules(import);
+    if (has_bad_library(import, false)) return true;
     if (conflicts_with_cluster_mode(import) || continue_as_replica(import)) return true;
     bootstrap_prefer_replies(import->server, statistics.has_newer_base);
     take_digest(import);

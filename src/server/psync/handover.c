@@ -210,13 +210,11 @@ static const struct psync_link *find_caught_up(const struct handover *handover) 
 
 static void propose_handover(struct handover *handover, bool is_forced) {
     const struct effects_state *effects = effects_of(handover);
-    uint32_t level = storages_level(replica_storages(handover->server->replica));
-    bool names_valkey = handover->is_valkey && level >= LEVEL_OF_VALKEY_GROUPS;
     handover->step = STEP_HANDOVER;
     own_command_send(handover->server, &handover->command, "RAFT HANDOVER %s %u %s %llu%s%s%s",
                      handover->host, handover->port, effects->id,
                      (unsigned long long)effects->offset, is_forced ? " FORCE" : "",
-                     handover->is_redis_8 ? " REDIS8" : "", names_valkey ? " VALKEY" : "");
+                     handover->is_redis_8 ? " REDIS8" : "", handover->is_valkey ? " VALKEY" : "");
 }
 
 static void time_out(struct handover *handover) {

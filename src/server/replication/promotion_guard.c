@@ -40,10 +40,6 @@ static bool refuses_flushes(const struct server *server) {
     return (replica_restrictions(server->replica) & RESTRICT_FLUSHES) != 0;
 }
 
-static bool has_reports(const struct server *server) {
-    return storages_level(replica_storages(server->replica)) >= LEVEL_OF_FAILOVER_ENDS;
-}
-
 /* What the other data members report, and whether they are there. */
 struct evidence {
     bool is_named, have_all_cut_over, has_member_down;
@@ -71,7 +67,7 @@ static struct evidence gather(const struct server *server, bool is_command) {
 static void review(struct server *server, bool is_command) {
     struct promotion_guard *guard = server->promotion_guard;
     if (UNLIKELY(refuses_flushes(server)) && guard->term == 0) guard->term = current_term(server);
-    if (UNLIKELY(refuses_flushes(server)) && guard->term != 0 && has_reports(server)) {
+    if (UNLIKELY(refuses_flushes(server)) && guard->term != 0) {
         struct evidence found = gather(server, is_command);
         if (status_is_promoted(server))
             guard->has_failover = found.is_named || found.has_member_down;
@@ -122,8 +118,7 @@ void promotion_guard_note_primary(struct server *server, uint32_t nodes) {
 }
 
 bool promotion_guard_awaits_primary(const struct server *server) {
-    return has_reports(server) &&
-           profiles_failover(server, server->promotion_guard->own.primary).refuses_flushes;
+    return profiles_failover(server, server->promotion_guard->own.primary).refuses_flushes;
 }
 
 bool promotion_guard_may_lift(const struct server *server, uint32_t nodes) {

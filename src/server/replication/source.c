@@ -170,9 +170,7 @@ static bool is_out_of_memory(const struct server *server) {
 
 /* Only that limit stops a function library of the source that is too large for a member. */
 static bool awaits_memory_limit(const struct server *server) {
-    struct storages *storages = replica_storages(server->replica);
-    return storages_level(storages) >= LEVEL_OF_RESTORE &&
-           storages_meter(storages)->limit.node == 0;
+    return storages_meter(replica_storages(server->replica))->limit.node == 0;
 }
 
 static struct source_settings settings_of(const struct server *server) {

@@ -55,18 +55,6 @@ static void log_change(const struct log *log, const struct unready_index *before
     buffer_clear(&text);
 }
 
-static void log_ignored_skip(struct search_log *logged, struct server *server,
-                             const struct schema *schema) {
-    if (logged->has_logged_ignored_skip || (schema->options & SCHEMA_SKIPINITIALSCAN) == 0 ||
-        storages_level(replica_storages(server->replica)) >= LEVEL_OF_INDEX_STATE)
-        return;
-    logged->has_logged_ignored_skip = true;
-    log_line(&server->log, LOG_LEVEL_WARNING,
-             "A search index has SKIPINITIALSCAN, but includes the keys that existed before it, "
-             "because a member is older than 0.22: create it again after the upgrade, and do not "
-             "drop it with DD");
-}
-
 void search_log_update(struct search_log *logged, struct server *server) {
     if (!replica_search_has_keys(server->replica)) return;
     if (!logged->has_logged_graph_crashes && replica_search_graphs_crashed(server->replica)) {
@@ -81,7 +69,6 @@ void search_log_update(struct search_log *logged, struct server *server) {
     for (uint32_t i = 0; i < schemas_count(storages); i++) {
         struct unready_index index = find(logged, schemas_at(storages, i));
         struct index_report report = indexes_report(storages, index.schema);
-        log_ignored_skip(logged, server, index.schema);
         if (report.state != index.state) log_change(&server->log, &index, &report);
         if (report.state == INDEX_READY) continue;
         index = (struct unready_index){schema_retain(index.schema), report.state};

@@ -6,7 +6,7 @@
 /* Zeroed: nothing was logged yet. */
 struct search_log {
     struct buffer unready; /* the indexes that were not ready at the last update */
-    bool has_logged_graph_crashes, has_logged_ignored_skip;
+    bool has_logged_graph_crashes;
 };
 
 /* Call it a few times a second. A scan between two calls is not logged. */

@@ -4,7 +4,6 @@
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/sentinel/sentinel_internal.h"
-#include "storages/core/command/levels.h"
 #include "storages/core/structures/source_state.h"
 
 _Static_assert((int)RAFT_NODES_MAX == (int)SENTINEL_NODES_MAX, "every member fits a topology");
@@ -46,7 +45,7 @@ static void read_node(const struct server *server, const struct node_figures *fi
         .has_stalled_disk = figures->disk.state == DISK_STATE_STALLED,
         .last_packet_us = profiles_last_packet_us(server, member->id),
         .applied_index = profile.applied_index,
-        .priority = profile.has_priority ? profile.priority : 100,
+        .priority = has_profile ? profile.priority : 100,
         .data = address_of(profile.host, profile.port, profile.tls_port),
         .sentinel = address_of(profile.host, profile.sentinel_port, profile.sentinel_tls_port),
     };
@@ -77,11 +76,10 @@ void sentinel_read_topology(const struct server *server, struct sentinel_topolog
     for (uint32_t i = 0; i < topology->count; i++) {
         struct sentinel_node *node = &topology->nodes[i];
         read_node(server, &figures[i], node);
-        bool awaits_profile = !node->has_profile && figures[i].protocol >= LEVEL_OF_REPLICATION;
         /* A new cluster may be about to follow a Redis, which only its data nodes know. */
         bool is_starting = replica_is_witness(server->replica) && !node->serves &&
                            topology->writer == SENTINEL_WRITER_LEADER;
-        if (node->id == sentinel_known_leader(server) && node->is_connected && !awaits_profile &&
+        if (node->id == sentinel_known_leader(server) && node->is_connected && node->has_profile &&
             !is_starting)
             topology->leader = node->id;
     }

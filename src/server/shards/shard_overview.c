@@ -1,8 +1,6 @@
 /* shard_overview.c: see shard_overview.h. */
 #include "src/server/shards/shard_overview.h"
 
-#include "storages/core/command/levels.h"
-
 static enum shard_verdict verdict_of(const struct shard_record *record, bool gets_news,
                                      const struct shard_figures *figures) {
     if (shard_is_forgotten(record)) return SHARD_FORGOTTEN;
@@ -45,11 +43,10 @@ struct shard_overview shard_overview_read(const struct shard_state *state, uint8
     bool gets_news =
         is_serving && (index == SHARD_SELF || !shard_is_forgotten(&state->records[SHARD_SELF]));
     struct shard_overview overview = {.freshness = FIGURES_NONE, .sharing = SHARING_UNKNOWN};
-    if (record->status.level >= LEVEL_OF_BALANCING) {
+    if (record->status.level != 0) {
         overview.figures = &record->status.figures;
         overview.freshness = gets_news && !record->is_unreachable ? FIGURES_CURRENT : FIGURES_STALE;
     }
-    overview.is_older = record->status.is_known && overview.figures == NULL;
     overview.verdict = verdict_of(record, gets_news, overview.figures);
     if (gets_news && !record->is_unreachable) overview.sharing = sharing_of(state, index);
     return overview;

@@ -16,7 +16,7 @@ enum shard_verdict {
 enum shard_freshness {
     FIGURES_CURRENT,
     FIGURES_STALE, /* the last ones that arrived */
-    FIGURES_NONE,  /* the shard is older, or has not reported yet */
+    FIGURES_NONE,  /* the shard has not reported yet */
 };
 
 enum shard_sharing {
@@ -30,7 +30,6 @@ struct shard_overview {
     enum shard_verdict verdict;
     enum shard_freshness freshness;
     enum shard_sharing sharing;
-    bool is_older;                       /* its feature level has no figures */
     const struct shard_figures *figures; /* lent by the state; NULL with FIGURES_NONE */
 };
 

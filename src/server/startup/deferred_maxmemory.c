@@ -15,18 +15,11 @@ static bool is_replaying(const struct startup *startup, const struct startup_fac
            (facts->is_alone && startup->phase != PHASE_RUNNING);
 }
 
-static bool has_older_member(const struct startup *startup, const struct startup_facts *facts) {
-    return !is_replaying(startup, facts) && startup->phase == PHASE_RUNNING &&
-           facts->members->count > 1 && storages_level(facts->storages) < LEVEL_OF_GROUP_MAXMEMORY;
-}
-
 void startup_defer_maxmemory(struct startup *startup, const struct startup_facts *facts,
                              int64_t value, bool is_authorized) {
     startup->status.deferred_maxmemory = value;
-    startup->maxmemory =
-        (struct deferred_maxmemory){.is_authorized = is_authorized,
-                                    .is_replaying = is_replaying(startup, facts),
-                                    .stays_local = has_older_member(startup, facts)};
+    startup->maxmemory = (struct deferred_maxmemory){.is_authorized = is_authorized,
+                                                     .is_replaying = is_replaying(startup, facts)};
     note_basis(&startup->maxmemory, facts->storages);
 }
 
@@ -44,7 +37,6 @@ void deferred_maxmemory_tend(const struct step *step) {
     if (startup->status.deferred_maxmemory == MAXMEMORY_UNSET) return;
     if (deferred->is_replaying) note_basis(deferred, step->storages);
     deferred->is_replaying &= is_replaying(startup, step->facts);
-    deferred->stays_local |= has_older_member(startup, step->facts);
     const struct edit *change =
         edit_history_latest(storages_edits(step->storages, EDIT_SCOPE_GROUP),
                             hash_bytes(ITEM_MAXMEMORY, 0), deferred->edits);
@@ -65,8 +57,7 @@ void deferred_maxmemory_propose(const struct step *step) {
     const struct startup *startup = step->startup;
     int64_t value = startup->status.deferred_maxmemory;
     if (value == MAXMEMORY_UNSET || !startup->maxmemory.is_authorized ||
-        startup->maxmemory.is_replaying || startup->maxmemory.stays_local ||
-        startup->phase != PHASE_RUNNING || step_level(step) < LEVEL_OF_GROUP_MAXMEMORY)
+        startup->maxmemory.is_replaying || startup->phase != PHASE_RUNNING)
         return;
     struct edit edit = {hash_bytes(ITEM_MAXMEMORY, 0), replaced_hash_of_setting(value) | 1,
                         startup->author};

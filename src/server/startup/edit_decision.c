@@ -13,20 +13,21 @@
 #include "storages/generic/cluster_mode.h"
 #include "storages/generic/edit_command.h"
 #include "storages/generic/user_commands.h"
-#include "storages/shards/catalog_changes.h"
 
 /* --- the history ------------------------------------------------------------------------------ */
 
+/* Another shard's logged level is below the floor until its first report with a supported release.
+ */
 bool edits_are_tracked(const struct storages *storages, enum edit_scope scope) {
     const struct shard_state *shards =
         scope == EDIT_SCOPE_CATALOG ? storages_shards(storages) : NULL;
     for (uint32_t i = 1; shards != NULL && i < shards->record_count; i++) {
         const struct shard_record *record = &shards->records[i];
         if (shard_state_is_listed(shards, (uint8_t)i) && record->standing != STANDING_LOST &&
-            (record->status.level < LEVEL_OF_AGREED_REMOVALS || record->members.size == 0))
+            (record->status.level < LEVEL_FLOOR || record->members.size == 0))
             return false;
     }
-    return storages_level(storages) >= LEVEL_OF_AGREED_REMOVALS;
+    return true;
 }
 
 /* What has happened to an item since this node last had its line in force. */
@@ -40,7 +41,7 @@ struct past {
     bool is_ignored;    /* a single node applies the edit whatever has happened */
 };
 
-/* Release 0.22 has an item of its own for requirepass. */
+/* In a history from level 22, requirepass has an item of its own. */
 static bool is_edit_of(const struct edit *edit, uint64_t item, bool is_default) {
     return !edit_is_note(edit) &&
            (edit->item == item || (is_default && edit->item == hash_bytes(ITEM_PASSWORD, 0)));
@@ -154,14 +155,11 @@ static int64_t value_in_force(const struct step *step, enum config_id id) {
 static bool has_effect(const struct step *step, const struct config_item *item, enum config_id id) {
     const struct configured *files = &step->startup->files;
     if (config_has_no_choice(id)) return false;
-    /* Their lines are older than the settings, and reach the log when the feature level allows it.
-     */
-    if (id == CONFIG_RENAME_COMMAND_ROW) return script_names_are_supported(step);
+    /* Its line may be older than the setting, and reaches the log when the level allows it. */
     if (id == CONFIG_MIN_REPLICAS_TO_WRITE_ROW) return min_replicas_are_supported(step);
     /* A new line above the default asks for at least that many, which databases_propose() gives. */
     if (id == CONFIG_DATABASES_ROW && files->values[id] > STORAGES_DATABASES_DEFAULT)
-        return config_item_base(item) != 0 &&
-               settings_level_of_databases(files->values[id]) <= step_level(step);
+        return config_item_base(item) != 0;
     /* A chart that is rolled back to one shard drops the line. Only an explicit "no" is refused. */
     if (id == CONFIG_CLUSTER_ENABLED_ROW && !files->is_given[id] &&
         !cluster_mode_may_end(step->storages)) {
@@ -171,15 +169,15 @@ static bool has_effect(const struct step *step, const struct config_item *item, 
         return false;
     }
     /* A setting that the feature level lacks has no value to reset. */
-    return files->is_given[id] || setting_level(id) <= step_level(step);
+    return files->is_given[id] || !setting_is_held_back(step->storages, id);
 }
 
 /* Without a complete history, only the value that the previous files gave is known to be old. */
 static bool is_setting_as_before(const struct step *step, const struct config_item *item,
                                  enum config_id id) {
     int64_t value = value_in_force(step, id);
-    if (!settings_is_told(storages_settings(step->storages), buffer_bytes(&item->name)) &&
-        setting_level(id) == LEVEL_RELEASED)
+    if (setting_is_timing(id) &&
+        !settings_is_told(storages_settings(step->storages), buffer_bytes(&item->name)))
         return true;
     if (config_item_base(item) != 0)
         return config_item_base(item) == (replaced_hash_of_setting(value) | 1);
@@ -364,7 +362,6 @@ static unsigned changed_parts_of_default(const struct step *step, const struct u
     if (!is_changed(password, &edit->past) && (!is_uncovered || edit->has_line)) return 0;
     if (password->current == 0) return edit->has_line ? 0 : PART_PASSWORDS;
     /* While each node has its own password, a change concerns only that node's clients. */
-    if (step_level(step) < LEVEL_OF_USERS) return 0;
     if (has_flag(&edit->present, USER_KEEPS_OWN))
         return config_item_base(password) == 0 ? PART_PASSWORDS : 0;
     bool applies = edit->has_line ? !is_open && file->current == 0 : !is_open || file->current == 0;
@@ -657,8 +654,7 @@ static void add_reset_of_rules(const struct step *step) {
     log_arguments_add_words(proposal, BYTES("off sanitize-payload clearselectors resetkeys -@all"));
     log_arguments_add(proposal, step->startup->files.all_channels ? BYTES("allchannels")
                                                                   : BYTES("resetchannels"));
-    if (catalog_level(step->storages) >= LEVEL_OF_REDIS_8)
-        log_arguments_add(proposal, BYTES("alldbs"));
+    log_arguments_add(proposal, BYTES("alldbs"));
 }
 
 /* The command names no password, not even the present ones: another command may revoke them before
@@ -685,8 +681,7 @@ static void add_user_command(const struct step *step, struct bytes name, unsigne
     enum password_origin origin = ORIGIN_UNSTATED;
     if (bytes_equal(name, BYTES("default")) && (parts & PART_PASSWORDS) != 0)
         origin = configured_password(files).size > 0 ? ORIGIN_REQUIREPASS : ORIGIN_ACL;
-    log_arguments_add(
-        proposal, users_context_word(catalog_level(step->storages), files->all_channels, origin));
+    log_arguments_add(proposal, users_context_word(files->all_channels, origin));
     struct bytes rules = bytes_slice(buffer_bytes(&line), name.size, SIZE_MAX);
     struct user user = {0};
     if (parts == PART_ALL) {
@@ -713,7 +708,7 @@ void edit_add_command(const struct step *step, struct bytes name, unsigned parts
         return;
     }
     log_arguments_add_words(&step->actions->proposal, BYTES("raft set"));
-    setting_add_pair(step->storages, step->startup->config, id,
+    setting_add_pair(step->startup->config, id,
                      id == CONFIG_MAXMEMORY_ROW
                          ? MAXMEMORY_UNSET
                          : configured_value(&step->startup->files, step->storages, id),

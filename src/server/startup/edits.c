@@ -396,32 +396,11 @@ static void note_error(const struct step *step, struct bytes reply) {
     buffer_clear(&remedy);
 }
 
-/* Whether RAFT EDIT is known here and in the shard that would run it. */
-static bool has_history(const struct storages *storages) {
-    if (storages_level(storages) < LEVEL_OF_CONFIG_EDITS) return false;
-    const struct shard_state *shards = storages_shards(storages);
-    if (shards == NULL || shard_state_is_home(shards) || shards->owners[0] == SHARD_NOBODY)
-        return true;
-    return shards->records[shards->owners[0]].status.level >= LEVEL_OF_CONFIG_EDITS;
-}
-
 static void submit_item(const struct step *step, const struct config_item *item, unsigned parts) {
     const struct startup *startup = step->startup;
     struct bytes name = buffer_bytes(&item->name);
-    /* The apply of the first release cannot refuse these like the other nodes. */
-    if (settings_protocol(name) > 0 && step->facts->has_first_release) {
-        struct buffer reply = {0};
-        buffer_append_format(&reply, "-%s", setting_older_member);
-        note_error(step, buffer_bytes(&reply));
-        buffer_clear(&reply);
-        return;
-    }
     struct edit edit = {item->hash, edit_value(startup, name), startup->author};
-    /* Nodes of release 0.22 look for the edit of requirepass under its own name. */
-    if (edit.value != item->current && step_level(step) < LEVEL_OF_AGREED_REMOVALS)
-        edit.item = hash_bytes(ITEM_PASSWORD, 0);
-    if (has_history(step->storages))
-        edit_add_head(step, edit, storages_edits(step->storages, item_scope(name))->count);
+    edit_add_head(step, edit, storages_edits(step->storages, item_scope(name))->count);
     edit_add_command(step, name, parts);
 }
 
@@ -572,7 +551,7 @@ void edits_follow(const struct step *step) {
         position->seen = history->count;
         step->actions->writes_record |= has_edit;
     }
-    /* The last member has been upgraded, and nothing has changed since this node's start. */
+    /* The last shard has reported, and nothing has changed since this node's start. */
     if (!record->is_tracked && edits_are_tracked(step->storages, EDIT_SCOPE_CATALOG) &&
         hash_of_state(step) == startup->state_at_start)
         record->is_tracked = step->actions->writes_record = true;

@@ -8,6 +8,7 @@
  * docs/internals/shards.md#claims. */
 #include "base/hash.h"
 #include "src/server/config/claim_directives.h"
+#include "src/server/config/client_ports.h"
 #include "src/server/startup/machine.h"
 #include "src/server/startup/setting_values.h"
 #include "storages/core/command/module_table.h"
@@ -30,9 +31,7 @@ static void expect_value(struct startup *startup, enum config_id id, int64_t val
     if (id == CONFIG_DATABASES_ROW && value > STORAGES_DATABASES_DEFAULT &&
         value > status->databases_wanted)
         status->databases_wanted = value;
-    if (id == CONFIG_CLUSTER_ENABLED_ROW)
-        status->expects_cluster_mode =
-            value != 0 && CONFIG_NUMBER(startup->config, RAFT_PEER_PROTOCOL) >= LEVEL_OF_SLOTS;
+    if (id == CONFIG_CLUSTER_ENABLED_ROW) status->expects_cluster_mode = value != 0;
 }
 
 void first_settings_init(struct startup *startup) {
@@ -69,8 +68,7 @@ static bool is_new_cluster(const struct step *step) {
 }
 
 /* Modules must not appear to a program that began without them. So the default applies only to a
- * cluster without data that has not served a client yet. In particular it does not apply later,
- * when the last member that was too old for it has been upgraded. */
+ * cluster without data that has not served a client yet. */
 static bool starts_with_modules(const struct step *step) {
     const struct startup *startup = step->startup;
     const struct bootstrap_plan *plan = startup->status.plan;
@@ -102,17 +100,19 @@ static int64_t first_value(const struct step *step, enum config_id id) {
  * default, `databases` is raised by databases_propose() or by an import. */
 static bool is_impossible(const struct step *step, enum config_id id, int64_t value) {
     char room[CLUSTER_OBSTACLE_SIZE];
-    bool keeps_databases = setting_keeps_databases(step->storages, step->startup->config);
+    bool keeps_databases = client_ports_have_standalone(step->startup->config);
     if (id == CONFIG_DATABASES_ROW)
         return value > STORAGES_DATABASES_DEFAULT ||
                storages_database_count(step->storages) > STORAGES_DATABASES_DEFAULT ||
                storages_has_keys_from(step->storages, value);
-    if (id == CONFIG_CLUSTER_ENABLED_ROW)
-        return cluster_mode_obstacle(step->storages, keeps_databases, room) != NULL;
-    if (id == CONFIG_NOTIFY_KEYSPACE_EVENTS_ROW)
-        return event_classes_level(value) > step_level(step);
-    return value >
-           settings_maximum(settings_find(bytes_of_text(config_rows[id].name)), step_level(step));
+    return id == CONFIG_CLUSTER_ENABLED_ROW &&
+           cluster_mode_obstacle(step->storages, keeps_databases, room) != NULL;
+}
+
+/* The settings before the timing are in every snapshot, so the state cannot show whether the log
+ * has set them. */
+static bool is_always_stored(const struct setting *setting) {
+    return setting->offset < offsetof(struct storages_settings, raft_heartbeat_interval);
 }
 
 static bool is_wanted(const struct step *step, enum config_id id) {
@@ -123,13 +123,13 @@ static bool is_wanted(const struct step *step, enum config_id id) {
     int64_t value = first_value(step, id);
     if (value == *settings_field(settings, name) || is_impossible(step, id, value)) return false;
     /* A command may have put the default back. */
-    bool is_open = setting_level(id) == 0
+    bool is_open = is_always_stored(settings_find(name))
                        ? !has_begun(step)
                        : !settings_is_told(settings, name) &&
                              !step->startup->settings.was_set[id] &&
                              edit_history_latest(storages_edits(step->storages, item_scope(name)),
                                                  hash_bytes(name, 0), 0) == NULL;
-    return is_open && !setting_is_held_back(step->storages, id, step->facts->has_first_release);
+    return is_open && !setting_is_held_back(step->storages, id);
 }
 
 /* --- the settings ----------------------------------------------------------------------------- */
@@ -142,7 +142,7 @@ static bool is_untouched(const struct step *step) {
         const struct setting *setting = settings_find(bytes_of_text(settings_name(i)));
         const int64_t *field = settings_field_of(settings, setting);
         is_usual =
-            setting->protocol != 0 || field == &settings->databases || *field == setting->usual;
+            !is_always_stored(setting) || field == &settings->databases || *field == setting->usual;
     }
     return is_usual;
 }
@@ -160,10 +160,6 @@ bool first_settings_are_due(const struct step *step) {
     return false;
 }
 
-static bool all_are_understood(const struct step *step) {
-    return step_level(step) >= LEVEL_NEWEST && !step->facts->has_first_release;
-}
-
 /* Without a plan, a follower cannot see that the leader has proposed all of its own. */
 void first_settings_tend(const struct step *step) {
     struct startup *startup = step->startup;
@@ -177,7 +173,7 @@ void first_settings_tend(const struct step *step) {
         if ((config_rows[id].flags & CONFIG_CLUSTER) != 0 && !settings->was_set[id])
             settings->was_set[id] = settings_is_told(storages_settings(step->storages),
                                                      bytes_of_text(config_rows[id].name));
-    if (!all_are_understood(step) || (!leads && !has_begun(step))) {
+    if (step_level(step) < LEVEL_NEWEST || (!leads && !has_begun(step))) {
         if (!leads) settings->since_us = step->facts->now_us;
     } else if (!leads && step->facts->now_us - settings->since_us > leader_wait_us) {
         settings->is_open = false;
@@ -198,8 +194,7 @@ void first_settings_propose(const struct step *step) {
     log_arguments_add_words(proposal, has_begun(step) ? BYTES("raft set nx") : BYTES("raft set"));
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
         if (is_wanted(step, id))
-            setting_add_pair(step->storages, step->startup->config, id, first_value(step, id),
-                             proposal);
+            setting_add_pair(step->startup->config, id, first_value(step, id), proposal);
 }
 
 void first_settings_done(const struct step *step, struct bytes reply) {
@@ -213,7 +208,7 @@ void first_settings_done(const struct step *step, struct bytes reply) {
 /* With NX the value can only rise, whatever other nodes propose meanwhile. */
 void databases_propose(const struct step *step) {
     int64_t wanted = step->startup->status.databases_wanted;
-    if (wanted == 0 || settings_level_of_databases(wanted) > step_level(step)) return;
+    if (wanted == 0) return;
     log_arguments_add_words(&step->actions->proposal, BYTES("raft set nx databases"));
     log_arguments_add_number(&step->actions->proposal, wanted);
 }
@@ -234,8 +229,7 @@ void min_replicas_propose(const struct step *step) {
     /* A new cluster gets the value with its other first settings. */
     if (!settings->defers_min_replicas || !has_begun(step)) return;
     log_arguments_add_words(&step->actions->proposal, BYTES("raft set nx"));
-    setting_add_pair(step->storages, step->startup->config, id, first_value(step, id),
-                     &step->actions->proposal);
+    setting_add_pair(step->startup->config, id, first_value(step, id), &step->actions->proposal);
 }
 
 /* --- the claim -------------------------------------------------------------------------------- */
@@ -252,8 +246,7 @@ bool claim_is_joining(const struct startup *startup, const struct storages *stor
 }
 
 void claim_propose(const struct step *step) {
-    if (!claim_is_pending(step->startup, step->storages) || step_level(step) < LEVEL_OF_CLAIMS)
-        return;
+    if (!claim_is_pending(step->startup, step->storages)) return;
     struct claim_request request = {.flags = CLAIM_INITIAL};
     struct buffer argument = {0};
     memcpy(&request.self, step->startup->directory.cluster, sizeof(request.self));

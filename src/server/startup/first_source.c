@@ -63,7 +63,7 @@ void first_source_propose(const struct step *step) {
         step->startup->is_source_dropped = false;
         step->actions->records_source = directive[0] == '\0';
     }
-    if (!startup->status.awaits_source || step_level(step) < LEVEL_OF_REPLICATION) return;
+    if (!startup->status.awaits_source) return;
     bool is_removed = directive[0] == '\0';
     step->actions->checks_source = !is_removed && step->facts->source_owner == SOURCE_IS_UNCHECKED;
     if (step->actions->checks_source) return;
@@ -79,7 +79,7 @@ void first_source_propose(const struct step *step) {
     log_arguments_add_words(proposal, BYTES("raft replicaof"));
     log_arguments_add_words(proposal, is_removed ? BYTES("no one") : bytes_of_text(directive));
     if (!startup->is_source_edited) log_arguments_add(proposal, BYTES("initial"));
-    if (bootstrap_plan_keeps_modules(startup->status.plan, startup->config, step_level(step)))
+    if (bootstrap_plan_keeps_modules(startup->status.plan, startup->config))
         log_arguments_add(proposal, BYTES(SOURCE_KEEP_MODULES));
 }
 

@@ -6,7 +6,6 @@
 #include "storages/core/acl/user_comparison.h"
 #include "storages/core/acl/users.h"
 #include "storages/generic/user_commands.h"
-#include "storages/shards/catalog_changes.h"
 
 /* How long another bootstrap node leaves this to the leader. */
 static const uint64_t leader_wait_for_users_us = 3000L * 1000;
@@ -113,29 +112,18 @@ static uint64_t changes_before(const struct bootstrap_plan *plan) {
     return plan->restores_users ? USERS_RESTORED_CHANGES : 0;
 }
 
-/* A backup's rules may name commands that lower levels do not know. */
-static bool is_level_known(const struct startup *startup, const struct storages *storages) {
-    return storages_level(storages) >=
-           (plan_of_users(startup) != NULL ? LEVEL_OF_PARITY : LEVEL_OF_USERS);
-}
-
 bool first_users_are_pending(const struct startup *startup, const struct storages *storages) {
     const struct bootstrap_plan *plan = plan_of_users(startup);
     uint64_t changes = storages_users(storages)->changes;
     if (!startup->users.is_open || plan == NULL) return startup->users.is_open && changes == 0;
-    return !is_level_known(startup, storages) ||
+    /* Below the floor, a backup's rules may name commands that the state does not know yet. */
+    return storages_level(storages) < LEVEL_FLOOR ||
            changes < changes_before(plan) + (plan->users != USERS_NONE);
 }
 
 static bool is_leader_late(const struct step *step) {
     uint64_t since_us = step->startup->users.since_us;
     return since_us != 0 && step->facts->now_us - since_us >= leader_wait_for_users_us;
-}
-
-/* Below LEVEL_OF_PARITY the nodes have not compared their files, and may have different passwords.
- * Each then keeps its own, unless the leader has one. */
-static bool may_replace_leader(const struct step *step) {
-    return names_users(&step->startup->files) || step_level(step) >= LEVEL_OF_PARITY;
 }
 
 /* `present` is NULL if the backup has no such user. */
@@ -179,7 +167,6 @@ static void compare_with_backup(const struct step *step) {
     struct first_users *users = &step->startup->users;
     const struct bootstrap_plan *plan = plan_of_users(step->startup);
     if (plan == NULL || !plan->restores_users || !users->are_own || users->has_seen_backup ||
-        !is_level_known(step->startup, step->storages) ||
         storages_users(step->storages)->changes != USERS_RESTORED_CHANGES)
         return;
     users->has_seen_backup = true;
@@ -192,16 +179,11 @@ void first_users_tend(const struct step *step) {
     struct startup *startup = step->startup;
     struct first_users *users = &startup->users;
     if (!users->is_open) return;
-    bool has_plan = plan_of_users(startup) != NULL;
     if (step->facts->serves) compare_with_backup(step);
-    if (step->facts->serves &&
-        (users->since_us == 0 || (!has_plan && !is_level_known(startup, step->storages))))
-        users->since_us = step->facts->now_us;
+    if (step->facts->serves && users->since_us == 0) users->since_us = step->facts->now_us;
     if (!first_users_are_pending(startup, step->storages)) {
         users->is_open = startup->status.awaits_users = false;
-    } else if (is_leader_late(step) && !has_plan) {
-        users->is_open = step->facts->leads || may_replace_leader(step);
-    } else if (is_leader_late(step) && !users->is_delay_logged) {
+    } else if (plan_of_users(startup) != NULL && is_leader_late(step) && !users->is_delay_logged) {
         users->is_delay_logged = true;
         step_log(step, LOG_LEVEL_WARNING,
                  "Bootstrap: still waiting for the initial users: start all nodes. If one is lost, "
@@ -216,7 +198,7 @@ static struct bytes context_word(const struct step *step) {
     enum password_origin origin = has_password ? ORIGIN_REQUIREPASS : ORIGIN_ACL;
     if (configured_line(files, BYTES("default")) == NULL && (files->has_acl_file || !has_password))
         origin = ORIGIN_UNSTATED;
-    return users_context_word(catalog_level(step->storages), files->all_channels, origin);
+    return users_context_word(files->all_channels, origin);
 }
 
 /* Over a backup, only what the files name is sent: a line implied for "default" would replace the
@@ -242,7 +224,7 @@ static void add_planned_users(const struct step *step, const struct bootstrap_pl
 void first_users_propose(const struct step *step) {
     const struct startup *startup = step->startup;
     const struct first_users *users = &startup->users;
-    if (!users->is_open || !users->are_own || !is_level_known(startup, step->storages)) return;
+    if (!users->is_open || !users->are_own) return;
     struct log_arguments *proposal = &step->actions->proposal;
     if (plan_of_users(startup) != NULL) {
         add_planned_users(step, plan_of_users(startup));

@@ -10,7 +10,7 @@
 /* How long all commands wait for a single node to load its data, or for the first election. Edits
  * wait as long for a new feature level, and for the rest of an interrupted bootstrap. */
 static const uint64_t starting_max_us = 2000L * 1000;
-/* If a member is lost or too old, a new cluster serves with what it has after this time. */
+/* If a member is lost, a new cluster serves with what it has after this time. */
 static const uint64_t bootstrap_max_us = 5000L * 1000;
 /* How often a running node looks for removals, and at a difference that it has found. */
 static const uint64_t review_interval_us = 50L * 1000, compare_interval_us = 1000L * 1000;
@@ -96,12 +96,6 @@ bool startup_begin(struct startup *startup, const struct startup_directory *dire
     startup->began_us = facts->now_us;
     first_users_begin(&step);
     first_source_begin(&step);
-    if (directory->is_new && claim_directives_are_given(startup->config) &&
-        CONFIG_NUMBER(startup->config, RAFT_PEER_PROTOCOL) < LEVEL_OF_CLAIMS)
-        step_log(&step, LOG_LEVEL_WARNING,
-                 "This group serves no keys until it has feature level %d, which cluster-slots and "
-                 "cluster-meet need: remove raft-peer-protocol",
-                 LEVEL_OF_CLAIMS);
     if (!edits_begin(&step, directory, error)) return false;
     status->is_closed =
         directory->is_new || status->plan != NULL || startup->users.are_own || status->has_edits;
@@ -147,8 +141,7 @@ static bool may_join(const struct step *step) {
     return claim_is_joining(startup, step->storages) && step->facts->leads &&
            !startup->users.is_open && !startup->status.has_edits &&
            (!startup->settings.is_open ||
-            (step_level(step) >= LEVEL_OF_CONFIG_EDITS && !step->facts->level_may_rise &&
-             !first_settings_are_due(step)));
+            (!step->facts->level_may_rise && !first_settings_are_due(step)));
 }
 
 static void propose_next(const struct step *step) {
@@ -172,17 +165,13 @@ static void propose_next(const struct step *step) {
 
 /* --- the bootstrap ---------------------------------------------------------------------------- */
 
-static bool are_users_due(const struct startup *startup, const struct storages *storages) {
-    return storages_level(storages) >= LEVEL_OF_USERS && first_users_are_pending(startup, storages);
-}
-
 /* Whether the cluster lacks a part of the files that its members support. A first group without
  * `cluster-meet` serves its slots a few commits after its claim. */
 static bool is_bootstrap_due(const struct step *step) {
     const struct startup *startup = step->startup;
-    int64_t databases = startup->status.databases_wanted;
-    return claim_is_pending(startup, step->storages) || are_users_due(startup, step->storages) ||
-           (databases != 0 && settings_level_of_databases(databases) <= step_level(step)) ||
+    return claim_is_pending(startup, step->storages) ||
+           first_users_are_pending(startup, step->storages) ||
+           startup->status.databases_wanted != 0 ||
            (claim_is_joining(startup, step->storages) &&
             CONFIG_STRING(startup->config, CLUSTER_MEET)[0] == '\0' &&
             storages_shards(step->storages)->claims.problem[0] == '\0') ||
@@ -193,25 +182,13 @@ static bool has_settled(const struct step *step) {
     return !step->facts->level_may_rise && !is_bootstrap_due(step);
 }
 
-static void tend_cluster_mode(const struct step *step, bool is_late) {
-    struct startup *startup = step->startup;
-    if (!startup->status.expects_cluster_mode ||
-        (storages_settings(step->storages)->cluster_enabled == 0 && startup->settings.is_open &&
-         !is_late))
-        return;
-    startup->status.expects_cluster_mode = false;
-    if (step_level(step) < LEVEL_OF_SLOTS && startup->settings.is_open)
-        step_log(step, LOG_LEVEL_WARNING,
-                 "Serving without cluster mode until all members support feature level %d: upgrade "
-                 "the older nodes",
-                 LEVEL_OF_SLOTS);
-}
-
 static void tend_bootstrap(const struct step *step) {
     struct startup *startup = step->startup;
     struct startup_status *status = &startup->status;
     bool is_late = step->facts->now_us - startup->served_us >= bootstrap_max_us;
-    tend_cluster_mode(step, is_late);
+    if (storages_settings(step->storages)->cluster_enabled != 0 || !startup->settings.is_open ||
+        is_late)
+        status->expects_cluster_mode = false;
     if (status->plan != NULL && !startup->settings.is_open && !startup->users.is_open &&
         !status->awaits_source) {
         status->plan = NULL;
@@ -384,7 +361,7 @@ static bool waits_for_bootstrap(const struct startup *startup, const struct star
                          strcmp(command->name, "acl|deluser") == 0 ||
                          strcmp(command->name, "acl|load") == 0;
     bool is_new = startup->directory.is_new || status->plan != NULL;
-    return (changes_users && are_users_due(startup, facts->storages)) ||
+    return (changes_users && first_users_are_pending(startup, facts->storages)) ||
            (status->awaits_source && (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0) ||
            (status->expects_cluster_mode && is_new && facts->is_running &&
             (command->flags & COMMAND_LOADING) == 0) ||

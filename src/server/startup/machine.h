@@ -72,8 +72,6 @@ struct script_names {
 
 struct deferred_maxmemory {
     bool is_authorized, is_replaying;
-    bool stays_local; /* An older member may have got a later value, of which the log knows nothing.
-                       */
     uint64_t edits, user_changes; /* the counts at the command, or at the end of the replay */
 };
 
@@ -205,7 +203,6 @@ uint64_t first_source_hash(const struct step *step);
 
 /* --- script_names.c --------------------------------------------------------------------------- */
 
-bool script_names_are_supported(const struct step *step);
 bool script_names_are_due(const struct step *step);
 void script_names_propose(const struct step *step);
 void script_names_done(const struct step *step, struct bytes reply);

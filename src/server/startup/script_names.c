@@ -6,7 +6,6 @@
  * node, by an edit on a single node, or by RAFT SET. */
 #include "src/server/startup/machine.h"
 #include "storages/core/structures/settings.h"
-#include "storages/shards/catalog_changes.h"
 
 typedef void entry_printer(const struct renamed_command *entry, struct buffer *text);
 
@@ -18,10 +17,6 @@ static void print_difference(const struct renamed_commands *list,
         const struct renamed_command *entry = renamed_commands_at(list, i);
         if (renamed_commands_find(other, bytes_of_text(entry->name)) == NULL) print(entry, text);
     }
-}
-
-bool script_names_are_supported(const struct step *step) {
-    return catalog_level(step->storages) >= LEVEL_OF_SCRIPT_NAMES;
 }
 
 static void add_names_command(const struct step *step, struct buffer *text) {
@@ -48,7 +43,7 @@ static uint64_t hash_of_names(const struct step *step) {
 
 static struct buffer print_missing_names(const struct step *step) {
     struct buffer text = {0};
-    if (step->startup->names.accepted != hash_of_names(step) && script_names_are_supported(step))
+    if (step->startup->names.accepted != hash_of_names(step))
         print_difference(&step->startup->config->renamed_commands,
                          storages_renamed_commands(step->storages), renamed_command_print, &text);
     return text;

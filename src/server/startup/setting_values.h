@@ -6,18 +6,15 @@
 
 struct storages;
 
-/* The error while a member would not understand a setting. */
-extern const char setting_older_member[];
-
-/* The feature level from which the log may set it; 0 for the oldest settings. */
-uint32_t setting_level(enum config_id id);
+/* The feature level at which a proposal will be applied. A node below the floor proposes nothing
+ * until a leader has raised the level. */
+uint32_t level_of_proposals(const struct storages *storages);
+/* Whether it is the heartbeat interval or the election timeout. */
+bool setting_is_timing(enum config_id id);
 /* Whether a member would not understand it. */
-bool setting_is_held_back(const struct storages *storages, enum config_id id,
-                          bool has_first_release);
+bool setting_is_held_back(const struct storages *storages, enum config_id id);
 /* The value in the log. While an older log leaves the timing open, it is `own`. */
 int64_t setting_in_force(struct storages *storages, enum config_id id, int64_t own);
-/* Whether cluster mode may begin while the databases above 0 are in use. */
-bool setting_keeps_databases(const struct storages *storages, const struct config *config);
 /* Adds its name and this value to the arguments of a RAFT SET. */
-void setting_add_pair(const struct storages *storages, const struct config *config,
-                      enum config_id id, int64_t value, struct log_arguments *arguments);
+void setting_add_pair(const struct config *config, enum config_id id, int64_t value,
+                      struct log_arguments *arguments);

@@ -75,11 +75,10 @@ struct startup_facts {
     bool is_out; /* halted or removed */
     bool is_alone;
     bool has_leader, leads;
-    bool serves;               /* on a witness: it participates */
-    bool has_caught_up;        /* it has applied all that was committed when it first served */
+    bool serves;        /* so the level is at least the floor; on a witness: it participates */
+    bool has_caught_up; /* it has applied all that was committed when it first served */
     bool has_passed_maxmemory; /* likewise, at the last startup_defer_maxmemory() */
     bool level_may_rise;
-    bool has_first_release; /* a member may run the release that knows no newer settings */
     const struct members *members;
     uint32_t witnesses; /* bits 1 << id */
 

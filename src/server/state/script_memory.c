@@ -8,7 +8,7 @@
 /* The last versions, of which links compare the one that they speak (handshake.h). */
 static void probe(struct server *server) {
     uint32_t result = 0;
-    for (uint32_t i = 0; i < HANDSHAKE_PROBES && LEVEL_NEWEST - i >= LEVEL_OF_SCRIPTS; i++) {
+    for (uint32_t i = 0; i < HANDSHAKE_PROBES; i++) {
         uint32_t level = LEVEL_NEWEST - i;
         if (i == 0 || level < ENGINE_LEVEL_NEWEST)
             result = probe_programs(server->script_region, level);

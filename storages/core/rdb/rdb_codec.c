@@ -51,18 +51,6 @@ unsigned rdb_file_version(const struct storages *storages) {
     return version;
 }
 
-const struct item_class *rdb_class_above_level(const struct storages *storages, uint32_t level) {
-    for (unsigned db = 0; db < storages->databases_allocated; db++) {
-        const struct table *table = storages->databases[db].table;
-        for (uint32_t i = 0; i < table_span(table); i++) {
-            const struct item *item = table_at(table, i);
-            if (item != NULL && rdb_codec_of(storages, item_type_of(item))->forms[0].level > level)
-                return storages_class(storages, item_type_of(item));
-        }
-    }
-    return NULL;
-}
-
 /* --- reading ---------------------------------------------------------------------------------- */
 
 enum rdb_progress rdb_read_count(struct rdb_loader *loader) {

@@ -184,8 +184,6 @@ const struct rdb_codec *rdb_codec_reading(const struct storages *storages, struc
                                           const struct rdb_form **form);
 /* The lowest RDB version that holds all values of the storages. */
 unsigned rdb_file_version(const struct storages *storages);
-/* The class of a stored value that this feature level cannot load, or NULL. It walks all keys. */
-const struct item_class *rdb_class_above_level(const struct storages *storages, uint32_t level);
 
 static inline const void *rdb_value_of(const struct item *item) {
     return item_type_of(item) == ITEM_RECORD ? (const void *)item : item_aggregate(item);

@@ -4,9 +4,10 @@
 #include "src/server/peer/profile.h"
 
 /* Released nodes send these bytes. */
-static const char wire[] = "\x01\x01\x00\x02\x00\x03\x00\x04\x00\x05\x01\x09\0\0\0\0\0\0\0"
+static const char wire[] = "\x41\x01\x00\x02\x00\x03\x00\x04\x00\x05\x01\x09\0\0\0\0\0\0\0"
                            "\x02id\x04"
-                           "0.10\x03::1";
+                           "0.24\x03::1\x64\0\0\0";
+enum { PRIORITY_SIZE = 4, HOST_END = sizeof(wire) - 1 - PRIORITY_SIZE };
 
 Test(profile, keeps_its_format) {
     struct profile profile;
@@ -15,7 +16,8 @@ Test(profile, keeps_its_format) {
     cr_expect(profile.port == 1 && profile.tls_port == 2 && profile.sentinel_port == 3 &&
               profile.sentinel_tls_port == 4 && profile.http_port == 261);
     cr_expect_str_eq(profile.run_id, "id");
-    cr_expect_str_eq(profile.version, "0.10");
+    cr_expect_str_eq(profile.version, "0.24");
+    cr_expect_eq(profile.priority, 100);
     cr_expect_str_eq(profile.host, "::1");
     struct buffer again = {0};
     profile_encode(&profile, &again);
@@ -39,8 +41,8 @@ Test(profile, appends_the_announcement_for_cluster_mode) {
     struct buffer out = {0};
     profile_encode(&profile, &out);
     struct bytes body = buffer_bytes(&out);
-    cr_expect_eq(body.data[0], 5);
-    cr_expect(bytes_equal(bytes_slice(body, sizeof(wire) - 1, SIZE_MAX),
+    cr_expect_eq(body.data[0], 64 + 5);
+    cr_expect(bytes_equal(bytes_slice(body, HOST_END, sizeof(appended) - 1),
                           bytes_of(appended, sizeof(appended) - 1)));
     for (size_t size = 0; size < body.size; size++)
         cr_expect_eq(profile_decode(bytes_slice(body, 0, size), &again), ERROR_TRUNCATED);
@@ -51,15 +53,16 @@ Test(profile, appends_the_announcement_for_cluster_mode) {
     buffer_clear(&out);
 }
 
-Test(profile, appends_the_standalone_ports_last) {
+Test(profile, appends_the_standalone_ports) {
     for (uint16_t cluster_port = 0; cluster_port < 2; cluster_port++) {
         struct profile profile = {.cluster = {.port = cluster_port}, .standalone_tls_port = 9},
                        again;
         struct buffer out = {0};
         profile_encode(&profile, &out);
         struct bytes body = buffer_bytes(&out);
-        cr_expect_eq(body.data[0], cluster_port == 0 ? 16 : 20);
-        cr_expect(bytes_equal(bytes_slice(body, body.size - 4, 4), BYTES("\0\0\x09\0")));
+        cr_expect_eq(body.data[0], cluster_port == 0 ? 64 + 16 : 64 + 20);
+        cr_expect(
+            bytes_equal(bytes_slice(body, body.size - PRIORITY_SIZE - 4, 4), BYTES("\0\0\x09\0")));
         for (size_t size = 0; size < body.size; size++)
             cr_expect_eq(profile_decode(bytes_slice(body, 0, size), &again), ERROR_TRUNCATED);
         cr_assert_eq(profile_decode(body, &again), ERROR_NONE);
@@ -70,7 +73,7 @@ Test(profile, appends_the_standalone_ports_last) {
 }
 
 Test(profile, appends_the_priority) {
-    struct profile profile = {.breakage = "b", .has_priority = true, .priority = 258}, again;
+    struct profile profile = {.breakage = "b", .priority = 258}, again;
     struct buffer out = {0};
     profile_encode(&profile, &out);
     struct bytes body = buffer_bytes(&out);
@@ -79,12 +82,12 @@ Test(profile, appends_the_priority) {
     for (size_t size = 0; size < body.size; size++)
         cr_expect_eq(profile_decode(bytes_slice(body, 0, size), &again), ERROR_TRUNCATED);
     cr_assert_eq(profile_decode(body, &again), ERROR_NONE);
-    cr_expect(again.has_priority && again.priority == 258);
+    cr_expect_eq(again.priority, 258);
     buffer_clear(&out);
 }
 
 Test(profile, appends_the_failover) {
-    struct profile profile = {.has_priority = true, .failover = {true, false, 3, 258}}, again;
+    struct profile profile = {.failover = {true, false, 3, 258}}, again;
     struct buffer out = {0};
     profile_encode(&profile, &out);
     struct bytes body = buffer_bytes(&out);
@@ -111,7 +114,7 @@ Test(profile, tells_a_working_witness_from_a_node_that_serves) {
     struct profile profile = {.is_working_witness = true}, again;
     struct buffer out = {0};
     profile_encode(&profile, &out);
-    cr_expect_eq(out.data[0], 8);
+    cr_expect_eq(out.data[0], 64 + 8);
     cr_assert_eq(profile_decode(buffer_bytes(&out), &again), ERROR_NONE);
     cr_expect(again.is_working_witness && !again.serves);
     buffer_clear(&out);
@@ -122,7 +125,7 @@ Test(profile, rejects_a_host_that_is_not_plain_text) {
     for (size_t i = 0; i < sizeof(bad); i++) {
         char copy[sizeof(wire) - 1];
         memcpy(copy, wire, sizeof(copy));
-        copy[sizeof(copy) - 1] = bad[i];
+        copy[HOST_END - 1] = bad[i];
         struct profile profile;
         cr_expect_eq(profile_decode(bytes_of(copy, sizeof(copy)), &profile), ERROR_MALFORMED);
         cr_expect_not(profile_is_valid_host(bytes_of(&bad[i], 1)));

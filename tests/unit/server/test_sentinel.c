@@ -292,7 +292,7 @@ Test(sentinel, gives_each_client_an_address_that_it_can_use) {
     expect_is(ask(where), "['192.0.2.1', '7002']");
 }
 
-Test(sentinel, assumes_the_ports_of_an_older_member) {
+Test(sentinel, assumes_the_ports_of_a_member_without_a_profile) {
     static const struct {
         uint16_t own_port, own_tls_port, member_port, port, tls_port;
     } cases[] = {
@@ -469,19 +469,6 @@ Test(sentinel, announces_a_removed_member_and_a_new_one) {
     pass(5000);
     expect_is(replies(),
               ">['message', '+slave', 'slave 10.0.0.3:6379 10.0.0.3 6379 @ m 10.0.0.2 6379']");
-}
-
-Test(sentinel, judges_an_older_member_by_its_connection) {
-    listen_to_all();
-    topology.nodes[2].has_profile = false;
-    topology.nodes[2].sentinel = (struct sentinel_address){0};
-    silent_nodes = 1U << 3;
-    pass(5000);
-    expect_is(replies(), "");
-    expect_has(ask("SENTINEL MASTER m"), "'num-slaves': '2', 'num-other-sentinels': '1'");
-    topology.nodes[2].is_connected = false;
-    pass(2 * ELECTION_MS);
-    expect_has(replies(), "'+sdown', 'slave 10.0.0.3:6379");
 }
 
 Test(sentinel, names_the_source_and_publishes_both_cut_overs) {

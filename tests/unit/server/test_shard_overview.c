@@ -5,7 +5,7 @@
 #include "src/server/shards/shard_overview.h"
 #include "storages/core/command/levels.h"
 
-#define REPORTS .is_known = true, .level = LEVEL_OF_BALANCING
+#define REPORTS .is_known = true, .level = LEVEL_FLOOR
 #define SHARES .catalog_content = {1, 5}
 #define VOTERS(up) .figures.condition.voters = 3, .figures.condition.available_voters = (up)
 
@@ -38,7 +38,7 @@ static const struct {
      .is_forgotten = true,
      .other = "unknown unknown stale"},
     {"no report yet", .other = "up unknown none"},
-    {"an older release", {.is_known = true}, .other = "up apart none"},
+    {"an old log's report without figures", {.is_known = true}, .other = "up apart none"},
     {"it is behind", {REPORTS, .catalog_content = {1, 4}}, .other = "up behind current"},
     {"it is ahead",
      {REPORTS, .catalog_content = {2, 1}},

@@ -14,6 +14,7 @@
 #include "src/server/config/user_lines.h"
 #include "src/server/startup/startup.h"
 #include "storages/core/acl/users.h"
+#include "storages/core/keyspace/settings_table.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/generic/edit_command.h"
@@ -31,6 +32,7 @@ struct files {
     bool names_default; /* the password is in `user default`, not in requirepass */
     bool has_empty;     /* a missing password of "default" is an empty one */
     bool may_write;     /* the user "a" */
+    int min_replicas;
 };
 
 /* What is in force. Bit v: password v is accepted; bit 0: none is needed, or there is no user. */
@@ -89,6 +91,7 @@ struct world {
     const struct node *authors[ENTRIES_MAX];
     uint32_t filled_at; /* the length of the log when the history last overflowed */
     bool is_single;
+    bool level_may_rise;    /* the leader has not heard from a member */
     bool is_blocked[LINES]; /* by a command or a member that has left, until the next drop */
     bool has_tracking;      /* all nodes have started at the newest level */
 };
@@ -393,6 +396,8 @@ static void print_files(const struct files *files, struct buffer *text) {
     if (values[LINE_USER] != 0)
         buffer_append_format(text, "user a on >p%d ~* +get%s\n", values[LINE_USER],
                              files->may_write ? " +set" : "");
+    if (files->min_replicas != 0)
+        buffer_append_format(text, "min-replicas-to-write %d\n", files->min_replicas);
     if (values[LINE_SETTING] != 0)
         buffer_append_format(text, "maxmemory-samples %d\n",
                              DEFAULT_SAMPLES + values[LINE_SETTING]);
@@ -432,6 +437,7 @@ static struct startup_facts facts_of(struct world *world, struct node *node) {
                                   .leads = node == &world->nodes[leader],
                                   .serves = node->serves,
                                   .has_caught_up = node->serves && node->applied >= node->barrier,
+                                  .level_may_rise = world->level_may_rise,
                                   .members = &world->members,
                                   .witnesses = 1u << (WITNESS + 1),
                                   .reply = buffer_bytes(&node->reply),
@@ -876,7 +882,7 @@ static struct world *create_world(uint64_t seed) {
 static void run_seed(uint64_t seed, bool is_single) {
     struct world *world = create_world(seed);
     world->is_single = is_single;
-    bootstrap(world, chance(world, 3) ? LEVEL_OF_CONFIG_EDITS : LEVEL_NEWEST);
+    bootstrap(world, chance(world, 3) ? LEVEL_FLOOR : LEVEL_NEWEST);
     for (int action = 0; action < 80; action++) {
         act_at_random(world);
         run_world(world, (int)random_below(&world->random, 16), true);
@@ -927,27 +933,42 @@ Test(startup, applies_every_edit_of_a_single_node_with_many_seeds) {
     run_seeds(500, true);
 }
 
-/* While a member runs 0.22, the history has no entry for a command, so nothing stops an edit that
- * was decided before it. The command deletes the user, or replaces its password. */
-Test(startup, an_edit_of_rules_restores_no_password) {
+/* The settings of a new cluster whose level stays at the floor for so many rounds. */
+static struct storages_settings bootstrap_through_floor(int rounds) {
+    struct world *world = create_world(1);
+    world->truth = create_storages(LEVEL_FLOOR);
+    world->level_may_rise = true;
+    for (int i = 0; i < NODES; i++) {
+        world->nodes[i] = (struct node){.files.min_replicas = 1,
+                                        .recorded.values[LINE_SETTING] = -1,
+                                        .storages = create_storages(LEVEL_FLOOR)};
+        if (i < WITNESS) add_member(world, i);
+    }
+    for (int i = 0; i < WITNESS; i++)
+        start(world, &world->nodes[i], true);
+    run_world(world, rounds, false);
+    raise_level_if_possible(world);
+    world->level_may_rise = false;
+    run_world(world, 200, false);
+    struct storages_settings settings = *storages_settings(world->truth);
+    destroy_world(world);
+    return settings;
+}
+
+/* The level rises before the first settings, after them, or after the nodes have begun to serve. */
+Test(startup, a_new_cluster_gets_its_defaults_although_it_begins_at_the_floor) {
+    static const int rounds[] = {10, 50, 300};
     registry = command_registry_create();
     registry_fill(registry);
-    for (int password = 0; password <= 3; password += 3) {
-        struct world *world = create_world(1);
-        struct node *node = &world->nodes[0];
-        bootstrap(world, LEVEL_OF_CONFIG_EDITS);
-        set_by_command(world, LINE_USER, 1, true);
-        node->files.values[LINE_USER] = 2; /* The node skips this password, and drops +set. */
-        restart(world, node);
-        for (int round = 0; round < 100 && node->proposal.count == 0; round++)
-            step_node(world, node, false);
-        cr_assert_gt(node->proposal.count, 0);
-        set_by_command(world, LINE_USER, password, true);
-        run_world(world, 10, false);
-        struct rights_in_force rights = in_force(world->truth);
-        cr_assert_eq(rights.values[LINE_USER], password == 0 ? 0 : 1u << password);
-        cr_assert_not(rights.may_write);
-        destroy_world(world);
+    const struct storages_settings wanted = bootstrap_through_floor(0);
+    cr_expect_eq(wanted.redis_compatibility, COMPATIBILITY_REDIS_8);
+    cr_expect_eq(wanted.enabled_modules, MODULES_ALL);
+    cr_expect_eq(wanted.min_replicas_to_write, 1);
+    for (size_t i = 0; i < COUNT_OF(rounds); i++) {
+        const struct storages_settings settings = bootstrap_through_floor(rounds[i]);
+        for (uint32_t row = 0; settings_name(row) != NULL; row++)
+            cr_expect_eq(settings_value(&settings, row), settings_value(&wanted, row),
+                         "%s after %d rounds", settings_name(row), rounds[i]);
     }
     command_registry_destroy(registry);
 }

@@ -40,8 +40,9 @@ void membership_open(struct membership *cluster, const struct invocation *invoca
         fail("use --setup or --url", "this command needs every node, but a socket reaches one");
     setup_check_writable(cluster->target.setup);
     look(cluster);
-    const char *by_hand = "use RAFT ADD and RAFT REMOVE: see reference/by-hand.md in the manual";
-    if (view->shard_count > 1) fail(by_hand, "this command does not cover several shards");
+    if (view->shard_count > 1)
+        fail("use RAFT ADD and RAFT REMOVE: see reference/by-hand.md in the manual",
+             "this command does not cover several shards");
     if (find_contact(view) == NULL) survey_fail(view);
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
         if (node->failure == FAILURE_NOT_ASKED)
@@ -49,9 +50,6 @@ void membership_open(struct membership *cluster, const struct invocation *invoca
         if (node->is_memory_only)
             fail("for a cluster, run SAVE and restart it with raft-log yes",
                  "%s keeps its data only in memory, and cannot have other members", node->name);
-        if (node->answer != NULL && answer_number(node->answer, "config_file_writable") < 0)
-            fail(formatted("upgrade it, or %s", by_hand), "%s runs version %.*s, which is too old",
-                 node->name, SPAN(node->version));
     }
 }
 

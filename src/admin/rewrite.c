@@ -48,11 +48,6 @@ const struct node *rewrite_check(const struct target *target, const struct view 
                  SPAN(answer_field(node->answer, "config_file")));
     }
     if (has_file(data_node)) check_permission(target, data_node);
-    /* Before 0.24, only an attempt shows whether the file is writable. */
-    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
-        if (node != except && has_file(node) &&
-            answer_number(node->answer, "config_file_writable") < 0)
-            request(target, node, WORDS("CONFIG", "REWRITE"));
     return without_file;
 }
 

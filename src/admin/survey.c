@@ -11,7 +11,7 @@
 
 /* The other nodes get less time than a seed, whose login may have waited for an election. */
 enum { SEED_TIMEOUT_MS = 1500, OTHER_TIMEOUT_MS = 1200, REFRESH_TIMEOUT_MS = 300 };
-enum { ADDRESSES_MAX = 2048 };
+enum { ADDRESSES_MAX = 2048, LEVEL_OLDEST = 24 };
 
 /* An answer needs only the first two. */
 enum step { STEP_INFO, STEP_STATUS, STEP_SETTINGS, STEP_CLUSTER_NODES, STEP_DONE };
@@ -157,7 +157,15 @@ static struct view run(const struct target *target, bool ends_early) {
 }
 
 struct view survey(const struct target *target) {
-    return run(target, false);
+    static struct view view; /* reachable for a leak checker */
+    view = run(target, false);
+    /* The exit status is 2, because for `hamok status` 1 would mean that the cluster serves. */
+    for (const struct node *node = view.nodes; node < view.nodes + view.node_count; node++)
+        if (node->level >= 0 && node->level < LEVEL_OLDEST)
+            misuse("upgrade all nodes to 0.24, and remove raft-peer-protocol from their "
+                   "configuration. Until then, use the tools of 0.24",
+                   "%s works at a feature level below %d", node->name, LEVEL_OLDEST);
+    return view;
 }
 
 /* A single node whose files were deleted still serves reads, from the only copy of the data. */

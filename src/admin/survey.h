@@ -5,7 +5,7 @@
 #include "src/admin/core/view.h"
 #include "src/admin/target.h"
 
-/* Release it with view_clear(). */
+/* Ends the program if a node is too old for it. Release the view with view_clear(). */
 struct view survey(const struct target *target);
 
 /* The address of a data node, without waiting for the other nodes once one serves. If none has

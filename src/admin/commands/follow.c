@@ -125,8 +125,6 @@ static void check_vector_sets(struct remote *redis) {
 static void check_node(const struct node *node, const struct move *move) {
     const struct address *source = &move->redis.endpoint.address;
     int64_t needed = text_number(text_field(move->redis.info, "used_memory_dataset"));
-    if (node->answer != NULL && !text_contains(buffer_bytes(&node->answer->info), "last_source:"))
-        fail("upgrade it, or use REPLICAOF", "%s is older than Hamok 0.24", node->name);
     if (node->memory_limit_bytes > 0 && needed > node->memory_limit_bytes)
         fail("give the nodes more memory, and raise maxmemory if it is set",
              "Redis has %lld MB of data, but %s may use only %lld MB", (long long)needed >> 20,

@@ -11,8 +11,6 @@
 #include "src/admin/survey.h"
 #include "src/admin/terminal.h"
 
-enum { LEVEL_OF_ROTATION = 24 };
-
 static void check_node(const struct target *target, const struct node *node) {
     const char *secret = request_setting(target, node, "raft-secret");
     if (secret == NULL || secret[0] == '\0')
@@ -80,10 +78,6 @@ static int run(const struct invocation *invocation) {
     const char *absent =
         reaches_majorities(&view) && has_begun(target, &view) ? remove_absent(&view) : NULL;
     const struct node *end = view.nodes + view.node_count;
-    for (const struct node *node = view.nodes; node < end; node++)
-        if (node->answer != NULL && node->level < LEVEL_OF_ROTATION)
-            fail("upgrade all nodes to 0.24 or later", "%s works at feature level %lld", node->name,
-                 (long long)node->level);
     const struct node *without_file = rewrite_check(target, &view, NULL);
     if (without_file != NULL)
         fail("change the secret on each node's command line and restart them together, or change "

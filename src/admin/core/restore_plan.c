@@ -5,8 +5,6 @@
 
 #include "src/admin/core/text.h"
 
-enum { RESTORE_LEVEL = 24 };
-
 PRINTF_LIKE(3, 4)
 static bool refuse(struct finding *obstacle, const char *next, const char *format, ...) {
     va_list arguments;
@@ -64,11 +62,6 @@ bool restore_find_obstacle(const struct view *view, const struct node *leader, s
         return refuse(obstacle, "merge the shards' files: hamok-server --merge-dumps OUT IN...",
                       "the file has the keys of only one shard");
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
-        if (node->level >= 0 && node->level < RESTORE_LEVEL)
-            return refuse(obstacle,
-                          "upgrade all nodes, or see \"Restore a cluster\" in "
-                          "operate/backup-and-restore.md in the manual",
-                          "%s or the leader runs a version before 0.24", node->name);
         if (lacks_memory(node, info, facts, obstacle)) return true;
         /* Without data there is nothing to lose, and the failed attempt may still occupy space. */
         if (!text_is(text_field(info, "restore_state"), "incomplete") &&

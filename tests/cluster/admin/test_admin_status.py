@@ -8,6 +8,7 @@ from harness import build, nodes, process, shards
 from harness.admin import Admin, SetUp
 from harness.checks import check, expect
 from harness.waits import wait_until
+from versions import old_releases
 
 
 def await_text(admin, status, *parts):
@@ -60,6 +61,29 @@ def test_failures(cluster):
     await_text(admin, 1, "one more failure stops it", "hamok add NEW --replace 127.0.0.1:")
     process.suspend(leader)
     await_text(admin, 2, "there is no quorum, because")
+
+
+@old_releases.MAY_COMPILE
+def test_last_release():
+    """Its nodes are refused while they work at an older feature level, and then accepted in a mixed cluster."""
+    with old_releases.cluster(23, 3) as cluster:
+        admin = Admin.of(cluster)
+        wait_until(lambda: "upgrade all nodes to 0.24" in admin.run("status").stderr, "status is refused")
+        for words in (["status"], ["set", "timeout", "7"], ["remove", "--yes", f"127.0.0.1:{cluster[2].address[1]}"]):
+            done = admin.run(*words)
+            check(done.returncode == 2 and "feature level below 24" in done.stderr and not done.stdout, done)
+        expect(admin.run("cli", "CONFIG", "GET", "timeout").stdout.split(), ["timeout", "0"], "nothing has changed")
+        expect_backup(admin, 1)
+
+        for node in cluster:
+            node.kill()
+            old_releases.remove_hold(node)
+        old_releases.use_this_build(cluster[0])
+        for node in cluster:
+            node.start()
+        await_text(admin, 0, "Healthy: 3 nodes", "0.24.0")
+        expect(admin.run("set", "timeout", "7").returncode, 0, "a change in a mixed cluster")
+        expect_backup(admin, 1)
 
 
 def test_shards():

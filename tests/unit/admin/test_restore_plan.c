@@ -12,7 +12,6 @@ static const struct {
     {"cluster_enabled:1", "", "", "cluster mode"},
     {"source_state:streaming", "", "", "follows a Redis"},
     {"source_state:none\nrestore_state:incomplete", "", "one_shard: no", ""},
-    {"", "hamok_version:0.23.0", "", "b or the leader runs a version before"},
     {"", "", "one_shard: yes", "only one shard"},
     {"", "total_system_memory:1", "memory_bytes: 1000", ""},
     {"", "", "memory_bytes: 1001", "of memory, and a has"},
@@ -28,7 +27,7 @@ static void add_answer(struct view *view, int id, const char *lines) {
     struct answer *answer = view_add_answer(view, &(struct address){{(char)('a' + id - 1)}, 1});
     answer->failure = FAILURE_NONE;
     buffer_append_format(&answer->info,
-                         "hamok_version:0.24.0\nraft_node_id:%d\nraft_role:%s\nraft_num_nodes:2\n"
+                         "raft_node_id:%d\nraft_role:%s\nraft_num_nodes:2\n"
                          "raft_node1:id=1,addr=a,port=1\nraft_node2:id=2,addr=b,port=1\n"
                          "raft_memory_limit_node:1\nraft_memory_limit_bytes:1000\n%s",
                          id, id == 1 ? "leader" : "follower\nraft_node_role:witness", lines);

@@ -567,7 +567,7 @@ tests:
           - exp_labels: {severity: "warning", instance: "a", state: "waiting"}
             exp_annotations: {summary: "A rebalance or drain has stopped. Run CLUSTER REBALANCE STATUS on a."}
 
-  - name: "HamokCatalogDiffers: each shard reports itself, and the cluster of b has an older shard"
+  - name: "HamokCatalogDiffers: each shard reports itself, and a shard in the cluster of b has not reported"
     interval: 1m
     input_series:
       - {series: 'hamok_shard_status{instance="a",shard_id="1",catalog="apart",figures="current"}', values: '1x9'}

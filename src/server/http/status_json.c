@@ -201,7 +201,7 @@ static bool is_shown(const struct shard_state *state, uint32_t index) {
 
 static void count_troubled_shards(const struct shard_state *state, bool is_serving,
                                   struct health_facts *facts) {
-    bool has_older = false;
+    bool has_unreported = false;
     uint32_t count = 0;
     for (uint32_t index = SHARD_SELF; index < state->record_count; index++) {
         if (!is_shown(state, index)) continue;
@@ -210,11 +210,11 @@ static void count_troubled_shards(const struct shard_state *state, bool is_servi
         facts->full_shards += index != SHARD_SELF && shard.verdict == SHARD_FULL;
         facts->apart_shards += shard.sharing == SHARING_APART;
         facts->behind_shards += shard.sharing == SHARING_BEHIND;
-        has_older |= shard.freshness == FIGURES_NONE;
+        has_unreported |= shard.freshness == FIGURES_NONE;
         count++;
     }
-    /* CLUSTER UNIFY is no remedy before the upgrade is complete. */
-    if (has_older || count == 1) facts->apart_shards = 0;
+    /* CLUSTER UNIFY is no remedy until every shard has reported. */
+    if (has_unreported || count == 1) facts->apart_shards = 0;
     facts->has_other_shards = count > 1;
 }
 

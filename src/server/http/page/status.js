@@ -271,10 +271,10 @@ const REBALANCE_STATES = {
 };
 const percentOf = (part, whole) => `${whole ? Math.round((100 * part) / whole) : 0} %`;
 
-function shardNotes({ figures, is_older, catalog }) {
+function shardNotes({ figures, catalog }) {
   const notes = [CATALOG_NOTES[catalog]];
   if (figures === "stale") notes.push("last known figures");
-  if (figures === "none") notes.push(is_older ? "older version, no figures" : "no figures yet");
+  if (figures === "none") notes.push("no figures yet");
   return notes.filter(Boolean).map((note) => html("small", { class: "note" }, note));
 }
 

@@ -16,14 +16,13 @@ CHART = ROOT / "scripts/helm/hamok"
 PORT = 6443
 START_SECONDS = 180
 CONTROLLERS = "statefulset,endpointslice,job,disruption,garbagecollector,pvc-protection"
-OLD_RELEASE = "21d60b5"  # 0.18, the last one whose chart does not protect shards
 
 
 def old_chart(work):
-    """Unpacks the chart of OLD_RELEASE, and returns its path."""
-    sources = work / OLD_RELEASE
+    """Unpacks the chart of the last release, and returns its path."""
+    sources = work / old_releases.NEWEST
     if not sources.exists():
-        old_releases.unpack_sources(OLD_RELEASE, sources)
+        old_releases.unpack_sources(old_releases.NEWEST, sources)
     return sources / CHART.relative_to(ROOT)
 
 

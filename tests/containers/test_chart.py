@@ -289,30 +289,56 @@ def test_announce_as_master():
     check(release("install", "hamok-new", {}), "a new installation")
     check(not release("upgrade", "hamok-new", {"sentinel": {"enabled": True}}), "an upgrade that enables Sentinel")
     check(release("upgrade", "hamok-new", {}), "an upgrade keeps the default")
-    # Charts before 0.14 did not write the annotation.
     run("kubectl", "annotate", "configmap", "hamok-new", "hamok/announce-as-master-")
     for _ in range(2):
-        check(not release("upgrade", "hamok-new", {}), "an upgrade of an older release does not add it")
+        check(not release("upgrade", "hamok-new", {}), "a release that was installed without it does not get it")
 
 
 def test_variables_of_the_program():
     for values, wanted in (({}, "URL PASSWORD_FILE"), ({"auth": {"enabled": False}}, "URL"),
-                           (EVERYTHING, "URL PASSWORD_FILE CACERT CERT KEY"),
-                           ({"image": {"repository": "localhost/hamok", "tag": "0.23.0"}}, "")):
+                           (EVERYTHING, "URL PASSWORD_FILE CACERT CERT KEY")):
         done = helm("template", "--show-only", "templates/statefulset.yaml", CHART, values=values)
         expect((done.returncode, re.findall(r"name: HAMOK_(\w+)", done.stdout)), (0, wanted.split()), done.stderr)
 
 
 def test_replacing_lost_members():
-    """Both StatefulSets get the argument, unless the image may be older or the user has decided."""
-    tags = {"": 2, "0.24.0": 2, "v0.31.2-mine": 2, "0.23.0": 0, "0.9.1": 0, "latest": 0, "1.0.0": 0}
-    cases = [({"image": {**IMAGE["image"], "tag": tag}}, count) for tag, count in tags.items()]
-    cases += [({"image": EVERYTHING["image"]}, 0), ({"config": "hz 20\nraft-replace-lost no"}, 0),
-              ({"config": "# raft-replace-lost no"}, 2)]
-    for values, count in cases:
+    """Both StatefulSets get the argument, unless the user has decided."""
+    for values, count in (({}, 2), ({"image": {**IMAGE["image"], "tag": "latest"}}, 2),
+                          ({"image": EVERYTHING["image"]}, 2), ({"config": "hz 20\nraft-replace-lost no"}, 0),
+                          ({"config": "# raft-replace-lost no"}, 2)):
         done = helm("template", CHART, values={**WITNESS, **values})
         expect((done.returncode, done.stdout.count('"--raft-replace-lost", "yes"]')), (0, count), (values, done.stderr))
-        check("raft-replace-lost yes" not in done.stdout, "the ConfigMap is valid for old pods")
+
+
+def test_pods_of_the_last_release_find_their_files(work):
+    """They mount the new ConfigMaps until the upgrade has replaced them."""
+    def render(chart):
+        values = {"shards": 2, "witness": {"enabled": True}, "backup": {"enabled": True}}
+        return list(objects_in(validate(helm("template", "hamok", chart, values=values).stdout).stdout))
+
+    keys = {(each["metadata"]["name"], key) for each in render(CHART) if each["kind"] == "ConfigMap"
+            for key in each["data"]}
+    old = render(old_chart(work))
+    owners = [*specs_of(old, "StatefulSet").values(), *specs_of(old, "Job").values(),
+              *(spec["jobTemplate"]["spec"] for spec in specs_of(old, "CronJob").values())]
+    sources = [source["configMap"] for owner in owners for volume in owner["template"]["spec"]["volumes"]
+               for source in volume.get("projected", {}).get("sources", []) if "configMap" in source]
+    expect(len(sources), 6, "the ConfigMap of four StatefulSets and two jobs")
+    expect({(source["name"], item["key"]) for source in sources for item in source["items"]} - keys, set(),
+           "the missing keys")
+
+
+def test_unsupported_versions(api):
+    def is_refused(**image):
+        done = helm("upgrade", "--install", "hamok-outdated", CHART, values={"image": {**IMAGE["image"], **image}})
+        check(done.returncode == 0 or "first upgrade the chart and the image" in done.stderr, done.stderr)
+        return done.returncode != 0
+
+    for tag, wanted in (("0.23.0", True), ("0.24.0", False), ("v0.10.1-mine", True), ("latest", False)):
+        expect(is_refused(tag=tag), wanted, f"whether the tag {tag} is refused")
+    check(not is_refused(tag="0.23.0", digest=EVERYTHING["image"]["digest"]), "a digest replaces the tag")
+    api.patch(f"{SETS}/hamok-outdated", {"metadata": {"labels": {"app.kubernetes.io/version": "0.23.0"}}})
+    check(is_refused(), "the release has an outdated chart")
 
 
 def test_restarts():
@@ -398,9 +424,10 @@ def test_upgrade_of_unusual_releases(api):
     release.expect(RESTART, False, "a stuck rollout")
     release.set_down("0")
     check("--set allowQuorumLoss=2" in release.upgrade(RESTART).stderr, "the error names the next revision")
-    api.patch(f"{SETS}/hamok-unusual", {"metadata": {"annotations": {"hamok/template-checksum": None}}})
-    for change in ({}, RESTART, {"image": {**IMAGE["image"], "tag": "other"}}):
-        release.expect(change, bool(change), "a release of an older chart")
+    (container,) = api.get(f"{SETS}/hamok-unusual")["spec"]["template"]["spec"]["containers"]
+    for image, is_refused in (("localhost/other", True), (container["image"], False)):
+        expect(run("kubectl", "set", "image", "statefulset/hamok-unusual", f"hamok={image}").returncode, 0, image)
+        release.expect({}, is_refused, f"after kubectl has set the image {image}")
 
     for command in ("role deploy --verb=* --resource=secrets,configmaps,services,statefulsets,poddisruptionbudgets",
                     "rolebinding deploy --role=deploy --user=deploy"):
@@ -420,7 +447,7 @@ def test_upgrade_of_unusual_releases(api):
 def test_one_architecture(api):
     """The real scheduler places pods of the chart's templates on hosts of two architectures."""
     def architectures(release, first_host=None, **values):
-        """`first_host` gets the first pod as an older chart has made it, without any affinity."""
+        """`first_host` gets the first pod, which decides the architecture of the others."""
         rendered = helm("template", release, CHART, values={"shards": 2, "witness": {"enabled": True}, **values})
         for name, spec in specs_of(objects_in(validate(rendered.stdout).stdout), "StatefulSet").items():
             for number in range(spec["replicas"]):
@@ -449,7 +476,7 @@ def test_one_architecture(api):
     api.start_scheduler()
     expect(len(architectures("hamok-fresh")), 1, "the architectures of a new release")
     for name in ("amd64", "arm64"):
-        expect(architectures(f"hamok-{name}", f"{name}-0"), {name}, "an upgraded release stays where it is")
+        expect(architectures(f"hamok-{name}", f"{name}-0"), {name}, "a release stays where it is")
     expect(architectures("hamok-custom", "arm64-0", affinity={"nodeAffinity": {}}), {"arm64"}, "with another affinity")
     near = {"topologyKey": "kubernetes.io/hostname",
             "labelSelector": {"matchLabels": {"app.kubernetes.io/instance": "hamok-amd64"}}}
@@ -481,19 +508,14 @@ def test_shards_are_kept(work):
         return sorted((hook["kind"], hook["name"]) for hook in json.loads(done.stdout).get("hooks", [])
                       if "post-upgrade" in hook["events"])
 
-    expect_shards(release("install", old_chart(work), 2), 2, "the installation of the old chart")
-    refused = release("upgrade", CHART, 1, "--no-hooks")
-    expect_shards(refused, 2, "fewer shards than the old chart had", succeeds=False)
-    check(f"delete statefulset {name}-s1 {name}-s1-witness" in refused.stderr, refused.stderr)
+    expect_shards(release("install", old_chart(work), 2, "--no-hooks"), 2, "the installation of the old chart")
+    expect_shards(release("upgrade", CHART, 1, "--no-hooks"), 2, "fewer shards than the old chart had")
     expect_shards(release("upgrade", CHART, 2, "--no-hooks"), 2, "the upgrade of the chart")
     expect_shards(release("upgrade", CHART, 3, "--no-hooks"), 3, "a third shard")
     expect(hooks(2), [("ConfigMap", f"{name}-s2"), ("Job", f"{name}-reshard"), ("StatefulSet", f"{name}-s2"),
                       ("StatefulSet", f"{name}-s2-witness")], "the hooks that remove a shard")
     expect(hooks(2, maintenance=True), [], "the hooks in maintenance mode")
-    old_image = {"image": {**IMAGE["image"], "tag": "0.18.0"}}
-    expect(hooks(3, **old_image), [], "the hooks with an old image")
-    expect_shards(release("upgrade", CHART, 2, **old_image), 3, "fewer shards with an old image", succeeds=False)
-    for revision, options in ((2, []), (2, ["--no-hooks"]), (1, []), (1, ["--no-hooks"])):
+    for revision, options in ((3, []), (3, ["--no-hooks"]), (1, []), (1, ["--no-hooks"])):
         expect_shards(run("helm", "rollback", name, str(revision), *options), 3, f"a rollback to {revision} {options}")
         expect(run("kubectl", "get", "configmap", f"{name}-s2").returncode, 0, "the kept shard's ConfigMap")
         expect_shards(release("upgrade", CHART, 3, "--no-hooks"), 3, "the upgrade that adopts it")

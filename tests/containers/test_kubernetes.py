@@ -2,12 +2,13 @@
 import base64
 import contextlib
 import functools
+import re
 import ssl
 
 import pytest
 
 from containers import runtime
-from containers.control_plane import OLD_RELEASE, PROGRAMS, ControlPlane, old_chart
+from containers.control_plane import PROGRAMS, ControlPlane, old_chart
 from containers.kubelet import CORE, DOMAIN, Kubelet
 from containers.terminal import Terminal
 from containers.writers import Writers
@@ -117,7 +118,7 @@ def site():
 @pytest.fixture
 def old_release(site):
     """The server and the chart."""
-    return old_releases.server(OLD_RELEASE), old_chart(site.work)
+    return old_releases.server(old_releases.NEWEST), old_chart(site.work)
 
 
 def cleaning_up(scenario):
@@ -373,40 +374,29 @@ def test_drain_of_a_cache(site):
 
 @WITH_SHARDS
 @cleaning_up
-def test_shards_of_old_chart(site, old_release):
-    """Two shards of 0.18, whose users differ."""
-    site.kubelet.servers["localhost/hamok:0.18.0"], chart = old_release
+def test_upgrade_from_the_last_release(site, old_release):
+    """Two shards get this chart first, and then this image."""
+    def versions():
+        return {re.search(r"hamok_version:(\S+)", site.cli(f"{name}-{number}", "INFO server"))[1]
+                for name in site.shard_names() for number in range(3)}
+
+    site.kubelet.servers["localhost/hamok:0.24.0"], chart = old_release
     site.run(f"helm install hamok {chart} --wait "
-             "--set image.repository=localhost/hamok,image.tag=0.18.0,replicas=1,shards=2,shutdownDelaySeconds=0")
-    site.run("kubectl exec hamok-0 -- /etc/hamok/shards 2")
+             "--set image.repository=localhost/hamok,image.tag=0.24.0,shards=2,shutdownDelaySeconds=0")
     site.fill()
-    expect(site.cli("hamok-0", "ACL SETUSER reports on nopass"), "OK", "a user of one shard")
+    expect(site.cli("hamok-0", "ACL SETUSER reports on nopass"), "OK", "a user")
     site.run(f"{HELM_UPGRADE} --wait")
     site.expect_spread(2, "with the new chart and the old image")
+    expect(versions(), {"0.24.0"}, "the servers")
     site.run(f"{HELM_UPGRADE} --set backup.enabled=true")
-    expect([name.rpartition("-")[0] for name in site.back_up()], ["hamok", "hamok-s1"], "a file of each old shard")
-    site.run(f"{HELM_UPGRADE} --wait --set image.tag=next")
+    check(site.back_up()[0].startswith("backup-"), "the backup of the old servers is of one moment")
+    site.run(f"{HELM_UPGRADE} --set image.tag=next\n"
+             "for name in hamok hamok-s1; do kubectl rollout status statefulset $name; done")
     site.expect_spread(2, "with the new image")
-    site.run(f"! {HELM_UPGRADE} --set shards=3")
-    job = [pod for pod in site.kubelet.pods.values() if pod.name.startswith("hamok-reshard")][-1]
-    check("CLUSTER UNIFY" in job.container.log(), f"the Job names the remedy: {job.container.log()}")
-    expect(site.cli("hamok-0", "CLUSTER UNIFY"), "OK", "CLUSTER UNIFY")
+    check("0.24.0" not in versions(), "every server is upgraded")
     site.run(f"{HELM_UPGRADE} --set shards=3")
-    site.expect_spread(3, "after CLUSTER UNIFY")
+    site.expect_spread(3, "with a new shard")
     check("reports" in site.cli("hamok-s2-0", "ACL USERS"), "the new shard has the users")
-    check(site.back_up()[0].startswith("backup-"), "the backup is now of one moment")
-    check("evenly over 3" in site.run("kubectl exec hamok-s1-0 -- /etc/hamok/shards 3"), "the old command still works")
-
-    site.run("helm rollback hamok 1 --no-hooks")
-    expect(site.shard_names(), ["hamok", "hamok-s1", "hamok-s2"], "a rollback to the old chart keeps the third shard")
-    await_fact(lambda: sum("exits with status" in problem for problem in site.kubelet.problems) >= 2,
-               "the old version refuses the volumes")
-    old = [site.kubelet.pods[name] for name in ("hamok-0", "hamok-s1-0")]
-    site.run(f"{HELM_UPGRADE} --no-hooks --set shards=3,image.tag=next")
-    site.run("kubectl delete pod hamok-0 hamok-s1-0 --ignore-not-found")  # The controller may be replacing them.
-    site.await_new_pods(old)
-    site.kubelet.problems.clear()
-    site.expect_spread(3, "after the rollback has been undone")
 
 
 @WITH_OPTIONS

@@ -25,7 +25,7 @@ Shard 0 has the names and labels of a release without shards, because a Stateful
 {{ if gt (int .Values.shards) 1 }}true{{ end }}
 {{- end -}}
 
-{{/* The port for standalone clients, or empty. A release of an older chart may have no value "standalone". */}}
+{{/* The port for standalone clients, or empty. After "helm upgrade --reuse-values", "standalone" may be missing. */}}
 {{- define "hamok.standalonePort" -}}
 {{ if (.Values.standalone).enabled }}{{ if .Values.standalone.mainPort }}6379{{ else }}6380{{ end }}{{ end }}
 {{- end -}}
@@ -56,20 +56,9 @@ hamok/standalone-port: {{ include "hamok.standalonePort" . | quote }}
 {{- end -}}
 {{- end -}}
 
-{{/* "true" if image.tag names a release without cluster-meet and CLUSTER DRAIN, and otherwise empty. */}}
-{{- define "hamok.hasOldImage" -}}
-{{ if and (not .Values.image.digest) (regexMatch `^v?0\.1[0-8]\.[0-9]` .Values.image.tag) }}true{{ end }}
-{{- end -}}
-
-{{/*
-"true" if the pods get the argument --raft-replace-lost, and otherwise empty. An older server would not start with it,
-so the image must be known to be 0.24 or later. It is not in the ConfigMap, which old pods read too. A line in the value
-"config" takes precedence.
-*/}}
+{{/* "true" if the pods get the argument --raft-replace-lost, and otherwise empty. A line in "config" takes precedence. */}}
 {{- define "hamok.replacesLost" -}}
-{{- $isKnown := or (not .Values.image.tag) (regexMatch `^v?0\.(2[4-9]|[3-9][0-9])\.[0-9]` .Values.image.tag) -}}
-{{- $isSet := regexMatch `(?im)^\s*raft-replace-lost\s` (.Values.config | default "") -}}
-{{ if and $isKnown (not .Values.image.digest) (not $isSet) }}true{{ end }}
+{{ if not (regexMatch `(?im)^\s*raft-replace-lost\s` (.Values.config | default "")) }}true{{ end }}
 {{- end -}}
 
 {{/* "true" if this shard's pods run without the server, and otherwise empty. */}}
@@ -86,7 +75,7 @@ helm.sh/resource-policy: keep
 argocd.argoproj.io/sync-options: Prune=false
 {{- end -}}
 
-{{/* "true" or empty. With "helm upgrade --reuse-values", a release of an older chart has no value "witness". */}}
+{{/* "true" or empty. After "helm upgrade --reuse-values", "witness" may be missing. */}}
 {{- define "hamok.hasWitnesses" -}}
 {{ if (.Values.witness).enabled }}true{{ end }}
 {{- end -}}
@@ -124,7 +113,7 @@ yet, so a shard that has lost its volumes serves nothing.
 */}}
 {{- define "hamok.bootstrap" -}}
 cluster {{ include "hamok.members" . }}
-{{- if and (include "hamok.isSharded" .) (not (include "hamok.hasOldImage" .)) }}
+{{- if include "hamok.isSharded" . }}
 cluster-meet
 {{- range until (int .Values.shards) }} {{ include "hamok.name" $ }}{{ with . }}-s{{ . }}{{ end }}-0.{{ include "hamok.domain" $ }}:6379{{ end }}
 {{- if not .shard }}
@@ -240,7 +229,7 @@ the kubelet updates its files in place. Takes a list: the context, and the kind 
 {{- define "hamok.configVolume" -}}
 {{- $kind := index . 1 -}}
 {{- $isServer := eq $kind "server" -}}
-{{- $scripts := dict "server" (list "shards" "rebalance" "reshard") "backup" (list "backup" "backup-shards") "reshard" (list "reshard") -}}
+{{- $scripts := dict "server" (list "reshard") "backup" (list "backup" "backup-shards") "reshard" (list "reshard") -}}
 {{- with index . 0 -}}
 name: config
 projected:
@@ -309,8 +298,7 @@ that turns the mode off under cluster clients, and the pods would restart with i
 {{- if include "hamok.isSharded" . -}}
 true
 {{- else -}}
-{{- $live := lookup "v1" "ConfigMap" .Release.Namespace (include "hamok.name" .) -}}
-{{ if or (dig "metadata" "annotations" "hamok/cluster-mode" "" $live) (dig "data" "members-s1.conf" "" $live) }}true{{ end }}
+{{- lookup "v1" "ConfigMap" .Release.Namespace (include "hamok.name" .) | dig "metadata" "annotations" "hamok/cluster-mode" "" -}}
 {{- end -}}
 {{- end -}}
 

@@ -38,19 +38,13 @@ the shard a member to spare. Takes a list: the context of the shard's data nodes
 {{- end -}}
 
 {{/*
-Not empty if the pod template changes. The live one has Kubernetes' defaults, so its checksum is compared. Older charts
-wrote none, but the image and the annotations show most changes. Takes a list: the live StatefulSet, the new template
-and its checksum.
+Not empty if the pod template changes. The live one has Kubernetes' defaults, so its checksum is compared. That does not
+cover "kubectl set image". Takes a list: the live StatefulSet, the new template and its checksum.
 */}}
 {{- define "hamok.changesPods" -}}
 {{- $live := index . 0 -}}
-{{- $template := index . 1 -}}
-{{- $checksum := index . 2 -}}
-{{- if ne (dig "metadata" "annotations" "hamok/template-checksum" $checksum $live) $checksum }}true{{ end -}}
-{{- if ne (first $live.spec.template.spec.containers).image (first $template.spec.containers).image }}true{{ end -}}
-{{- range $key, $value := $template.metadata.annotations -}}
-{{- if ne (dig "spec" "template" "metadata" "annotations" $key "" $live) (toString $value) }}true{{ end -}}
-{{- end -}}
+{{- if ne (dig "metadata" "annotations" "hamok/template-checksum" "" $live) (index . 2) }}true{{ end -}}
+{{- if ne (first $live.spec.template.spec.containers).image (first (index . 1).spec.containers).image }}true{{ end -}}
 {{- end -}}
 
 {{/* "true" or empty. Takes a list: the namespace and the pod's name. */}}

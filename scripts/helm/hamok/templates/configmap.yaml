@@ -26,6 +26,7 @@ data:
   hamok.conf: | {{- include "hamok.conf" . | nindent 4 }}
   {{- /* Only a node with an empty volume uses it. It is a file of its own so that scaling restarts no pod. */}}
   bootstrap.conf: | {{- include "hamok.bootstrap" . | nindent 4 }}
+  {{- /* Only the pods of 0.24 mount "rebalance" and "shards". They could not start without these keys. */}}
   {{- range $name := list "cli" "rebalance" }}
   {{ $name }}: | {{- include "hamok.script" (list $ $name) | nindent 4 }}
   {{- end }}
@@ -35,11 +36,6 @@ data:
   {{- if not .shard }}
   {{- range $name := list "backup" "backup-shards" }}
   {{ $name }}: | {{- include "hamok.script" (list $ $name) | nindent 4 }}
-  {{- end }}
-  {{- /* Pods of charts before 0.19 mount these until they are replaced, and their servers do not know cluster-meet. */}}
-  {{- range until (int .Values.shards) }}
-  members{{ with . }}-s{{ . }}{{ end }}.conf: |
-    cluster {{ include "hamok.members" (set (omit $ "shard") "shard" .) }}
   {{- end }}
   {{- end }}
 {{- end }}

@@ -7,9 +7,8 @@
 {{- $live = lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}
 {{- end }}
 
-{{- /* The numbers of the shards that exist but are no longer wanted, and their StatefulSets that Helm would delete. */}}
+{{- /* The numbers of the shards that exist but are no longer wanted. */}}
 {{- $surplus := list }}
-{{- $unprotected := list }}
 {{- $isInMaintenance := or .Values.maintenance .Values.maintenanceShards }}
 {{- if and $live .Release.IsUpgrade }}
 {{- range concat ($live.items | default list) ((lookup "v1" "ConfigMap" .Release.Namespace "").items | default list) }}
@@ -17,9 +16,6 @@
 {{- $shard := .metadata.name | trimPrefix $name | regexFind "[0-9]+" | atoi }}
 {{- if ge $shard $count }}
 {{- $surplus = append $surplus $shard | uniq }}
-{{- if and .spec (or (include "hamok.hasOldImage" $) (ne (dig "metadata" "annotations" "helm.sh/resource-policy" "" .) "keep")) }}
-{{- $unprotected = append $unprotected .metadata.name }}
-{{- end }}
 {{- end }}
 {{- /* Pods stay in maintenance mode until the user deletes them, which the Job would wait for. */}}
 {{- if and .spec (not (first .spec.template.spec.containers).startupProbe) }}
@@ -27,10 +23,6 @@
 {{- end }}
 {{- end }}
 {{- end }}
-{{- end }}
-{{- with $unprotected }}
-{{- $kubectl := printf "kubectl -n %s" $.Release.Namespace }}
-{{- fail (printf "shards=%d would delete shards that may have slots, and shards before 0.19 cannot be drained. Upgrade them first without lowering shards, or run: %s exec %s-0 -- /etc/hamok/shards %d && %s delete statefulset %s" $count $kubectl $name $count $kubectl (join " " .)) }}
 {{- end }}
 
 {{- /* The last Job is kept, and records the number of shards that it has set up. */}}
@@ -40,7 +32,7 @@
 {{- $isDue = not (and (dig "status" "succeeded" 0 $last) (eq (dig "metadata" "annotations" "hamok/shards" "" $last) (toString $count))) }}
 {{- end }}
 
-{{- if and $isDue (not $isInMaintenance) (not (include "hamok.hasOldImage" .)) }}
+{{- if and $isDue (not $isInMaintenance) }}
 ---
 apiVersion: batch/v1
 kind: Job

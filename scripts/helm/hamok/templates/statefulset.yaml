@@ -2,11 +2,15 @@
 {{- if and $hasWitnesses (eq (int .Values.replicas) 1) }}
 {{- fail "witness.enabled needs 3 or 5 replicas" }}
 {{- end }}
-{{- /* Kubernetes would delete a voter's pod and restart the others, without removing that member. */}}
-{{- with and .Release.IsUpgrade (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "hamok.name" .)) }}
-{{- if ne $hasWitnesses (hasKey .spec.template.metadata.labels "hamok/group") }}
-{{- fail (printf "witness.enabled cannot change after the installation: set it to %t, or restore a backup into a new release" (not $hasWitnesses)) }}
+{{- $live := and .Release.IsUpgrade (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "hamok.name" .)) | default dict }}
+{{- range list (dig "metadata" "labels" "app.kubernetes.io/version" "" $live) (ternary .Values.image.tag "" (empty .Values.image.digest)) }}
+{{- if regexMatch `^v?0\.(1[0-9]|2[0-3])\.[0-9]` . }}
+{{- fail (printf "this chart does not support version %s: first upgrade the chart and the image to 0.24" .) }}
 {{- end }}
+{{- end }}
+{{- /* Kubernetes would delete a voter's pod and restart the others, without removing that member. */}}
+{{- if and $live (ne $hasWitnesses (hasKey (dig "spec" "template" "metadata" "labels" dict $live) "hamok/group")) }}
+{{- fail (printf "witness.enabled cannot change after the installation: set it to %t, or restore a backup into a new release" (not $hasWitnesses)) }}
 {{- end }}
 {{- $checksums := dict "checksum/config" (include "hamok.conf" . | sha256sum) }}
 {{- with include "hamok.passwordChecksum" . }}
@@ -136,8 +140,7 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
-            {{- /* For the program hamok. Older images lack it, so their pods need not restart for this. */}}
-            {{- if or .Values.image.digest (not (regexMatch `^v?0\.(1[0-9]|2[0-3])\.[0-9]` .Values.image.tag)) }}
+            {{- /* For the program hamok. */}}
             - name: HAMOK_URL
               value: {{ ternary "rediss" "redis" .Values.tls.enabled }}://$(POD_NAME).{{ include "hamok.domain" . }}
             {{- if .Values.auth.enabled }}
@@ -147,7 +150,6 @@ spec:
             - {name: HAMOK_CACERT, value: /etc/hamok/ca.crt}
             - {name: HAMOK_CERT, value: /etc/hamok/tls.crt}
             - {name: HAMOK_KEY, value: /etc/hamok/tls.key}
-            {{- end }}
             {{- end }}
           ports:
             - {name: redis, containerPort: 6379}

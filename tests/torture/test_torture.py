@@ -24,9 +24,9 @@ def torture(*arguments):
 
 @pytest.mark.full
 def test_mix_and_installation():
-    """The seed chooses three nodes in cluster mode, with all ports, TLS, RESP3, eviction, modules, indexes, feeds,
-    history, a slow disk and an upgrade from 0.22."""
-    torture("--mix", "--minutes", 1, "--installations", 1, "--seed", 1805)
+    """The seed chooses three nodes in cluster mode, with all ports, TLS, RESP3, I/O threads, eviction, modules,
+    indexes, feeds, history, a slow disk and an upgrade."""
+    torture("--mix", "--minutes", 1, "--installations", 1, "--seed", 12759)
 
 
 @pytest.mark.long

@@ -12,7 +12,7 @@ import signal
 from client import MAIN, Error, Workload, as_map, await_none, has_failed, is_refused, require, run_all, until
 from harness.process import suspend
 from installation import SLOTS
-from plan import FAULTS, UPGRADES
+from plan import FAULTS
 
 FINAL_STATES = (b"success", b"failed", b"cancelled")
 WITHOUT_EFFECT = "without effect"  # A fault returns this if it must not count for the pairs of features.
@@ -116,11 +116,10 @@ class ShardFaults:
 
     async def hung_disk(self, node):
         await self.lab.ask(self.draw.choice(("hang", "freeze")), node.place)
-        if not any(each.is_old for each in self.shard):  # The old release does not notice.
-            write = asyncio.ensure_future(self.draw.choice(self.shard[:2]).do(self.logged_publish, "probe", 1))
-            await self.fails_its_probe(node)
-            await self.others_go_on(node)
-            write.cancel()
+        write = asyncio.ensure_future(self.draw.choice(self.shard[:2]).do(self.logged_publish, "probe", 1))
+        await self.fails_its_probe(node)
+        await self.others_go_on(node)
+        write.cancel()
         await self.linger()
         await self.lab.ask("thaw", node.place)
 
@@ -128,8 +127,7 @@ class ShardFaults:
         """The log has spare files, so it takes some writes until the node lacks space. A node may also get by with
         compaction. The fault therefore counts only if the node has reported a full disk."""
         async def is_full():
-            """The old release lacks this field."""
-            return not node.is_old and (await node.await_info("raft"))["raft_disk_state"] == "full"
+            return (await node.await_info("raft"))["raft_disk_state"] == "full"
 
         writer = next(each for each in reversed(self.shard) if not each.is_witness)
         was_reported = False
@@ -211,7 +209,7 @@ class ShardFaults:
             node = await self.installation.leader(self.shard) if hits_leader else self.draw.choice(self.shard)
         self.installation.trace(f"{name} of {node}")
         earlier_results = self.installation.results.copy()
-        outcome = await (self.upgrade if name in UPGRADES else getattr(self, name.replace(" ", "_")))(node)
+        outcome = await getattr(self, name.replace(" ", "_"))(node)
         for each in self.shard:
             await each.await_ready()
         self.installation.trace(f"{name} of {node} is over")
@@ -219,11 +217,11 @@ class ShardFaults:
 
     async def run(self):
         names = [name for name in FAULTS if name in self.installation.features]
-        if self.installation.upgrade:
+        if self.installation.has_upgrade:
             for name in self.draw.sample(names, 2):
                 await self.inject(name)
             for node in self.draw.sample(self.shard, len(self.shard)):
-                await self.inject(self.installation.upgrade, node)
+                await self.inject("upgrade", node)
                 if self.draw.random() < 0.5:
                     await self.inject(self.draw.choice(names))
             await self.installation.has_been_upgraded()
@@ -280,7 +278,7 @@ class Migrations(Workload):
 
     async def run(self):
         while self.installation.is_loaded:
-            is_rebalance = self.installation.is_current.is_set() and self.draw.random() < 0.05
+            is_rebalance = self.draw.random() < 0.05
             await (self.rebalance() if is_rebalance else self.move_hot_slots())
             await asyncio.sleep(self.draw.random())
 

@@ -34,12 +34,11 @@ class Installation:
         self.random = random.Random(seed)
         self.is_in_cluster_mode = "no cluster mode" not in self.features
         self.has_shards = "shards" in self.features
-        self.upgrade = next((name for name in plan.UPGRADES if name in self.features), None)
-        self.begins_without_gateway = self.upgrade == "upgrade from 0.12"  # It also lacks claims and the catalog.
+        self.has_upgrade = "upgrade" in self.features
         self.evicts = bool({"volatile eviction", "allkeys eviction"} & set(self.features))
         self.shards, self.connections, self.redis_servers = [], [], []
         self.tls, self.upgraded_count = None, 0
-        self.is_current = asyncio.Event()  # No old server is left, and the new features are on.
+        self.is_current = asyncio.Event()  # No server of the last release is left.
         self.is_loaded = True  # The workloads go on.
         self.results = collections.Counter()  # by feature
         # The features that need no workload of their own to take effect.
@@ -62,10 +61,6 @@ class Installation:
     def data_nodes(self):
         return [node for node in self.nodes if not node.is_witness]
 
-    @property
-    def has_gateway(self):
-        return self.is_current.is_set() or not self.begins_without_gateway
-
     def shard_of(self, node):
         return next(shard for shard in self.shards if node in shard)
 
@@ -86,10 +81,10 @@ class Installation:
     async def await_all_features(self):
         """Waits until every workload has results. Those that began after an upgrade count as combined with it."""
         async def unused():
-            return set(self.features) - self.settings - set(self.results) - {*plan.FAULTS, *plan.UPGRADES}
+            return set(self.features) - self.settings - set(self.results) - {*plan.FAULTS, "upgrade"}
 
         await await_none(unused, "all features are in use")
-        self.combined |= plan.pairs_of({*self.settings, *self.results, *self.faults_done & {*plan.UPGRADES}})
+        self.combined |= plan.pairs_of({*self.settings, *self.results, *self.faults_done & {"upgrade"}})
 
     async def conclude_fault(self, name, earlier_results, had_effect):
         """Every workload must get results again. Migrations are left out, because one may take a minute."""
@@ -113,16 +108,13 @@ class Installation:
 
     def draw_tuning(self):
         draw = self.random
-        policy = draw.choice(("lru", "lfu", "random", "lru" if self.upgrade else "lrm"))
+        policy = draw.choice(("lru", "lfu", "random", "lrm"))
         scope = "allkeys" if "allkeys eviction" in self.features else "volatile"
         return ["--proto-max-bulk-len", "1mb", "--lua-budget", 2000000,
                 "--raft-read-mode", draw.choice(("lease", "index")),
                 *draw.choice(((), ("--raft-log-memory", "1mb", "--raft-snapshot-log-min", "2mb",
                                    "--raft-log-retain", "0"))),
                 *["--maxmemory", MAXMEMORY, "--maxmemory-policy", f"{scope}-{policy}"] * self.evicts]
-
-    def gateway_arguments(self):
-        return [*self.port_arguments("standalone", STANDALONE), "--standalone-split", "yes"]
 
     def port_arguments(self, name, port):
         prefix = f"--{name}-" if name else "--"
@@ -143,16 +135,15 @@ class Installation:
                 (len(shard) > 1, ["--cluster", ",".join(f"{each.host}:{MAIN}" for each in shard)]),
                 (node.is_witness, ["--raft-role", "witness"]),
                 (self.is_in_cluster_mode, ["--cluster-enabled", "yes"]),
-                (self.has_shards and not self.begins_without_gateway and not node.is_witness,
-                 self.claim_arguments(shard)),
-                (has("standalone port") and self.has_gateway, self.gateway_arguments()),
+                (self.has_shards and not node.is_witness, self.claim_arguments(shard)),
+                (has("standalone port"), [*self.port_arguments("standalone", STANDALONE), "--standalone-split", "yes"]),
                 (has("sentinel"), self.port_arguments("sentinel", SENTINEL)),
                 (has("unsynced"), ["--raft-fsync", "no"]),
                 (has("io-threads"), ["--io-threads", 2]),
                 (has("tls"), ["--tls-cluster", "yes", "--tls-ca-cert-file", f"{files}/ca.crt",
                               "--tls-cert-file", f"{files}/server.crt", "--tls-key-file", f"{files}/server.key"]),
                 (has("history") and not node.is_witness, ["--raft-history", "1h"]),
-                (has("replica") and not node.is_old, ["--enabled-modules", "none"])):
+                (has("replica"), ["--enabled-modules", "none"])):
             arguments += more if is_wanted else []
         return arguments
 
@@ -166,7 +157,7 @@ class Installation:
     # --- administration -------------------------------------------------------------------------------------------
 
     def start(self, node):
-        program = self.run.old_server(self.upgrade) if node.is_old else self.run.server
+        program = self.run.old_server() if node.is_old else self.run.server
         node.launch([*self.prefix, program, *self.arguments(node)])
 
     async def set_links(self, links, change):
@@ -245,61 +236,29 @@ class Installation:
             await self.lab.ask("format", node.place)
             self.start(node)
 
-    async def join_old_shards(self):
-        first, count = self.shards[0], len(self.shards)
-        for number, shard in enumerate(self.shards[1:], 1):
-            await self.order(shard, "CLUSTER", "MEET", first[0].host, MAIN)
-            target = await self.order(shard, "CLUSTER", "MYID")
-
-            async def has_started():
-                return await self.ask(first, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", SLOTS * number // count,
-                                      SLOTS * (number + 1) // count - 1, "NODE", target) == "OK"
-
-            await until(has_started, f"{shard} gets slots")
-
     async def await_ready(self):
         for node in self.nodes:
             await node.await_ready()
 
     async def set_up(self):
         await self.await_ready()
-        if not self.begins_without_gateway:
-            await self.await_all_slots()  # A group that joins loses its own users.
+        await self.await_all_slots()  # A group that joins loses its own users.
         for shard in self.shards:
             for name, rules in USERS.items():
                 await self.order(shard, "ACL", "SETUSER", name, "on", f">{PASSWORD}", *rules.split())
             await self.order(shard, "FUNCTION", "LOAD", "REPLACE", LIBRARY)
-        if not self.upgrade:
-            await self.enable_new_features()
-        elif self.has_shards and self.begins_without_gateway:
-            await self.join_old_shards()
+        await self.order(self.nodes, "ACL", "SETUSER", "generated", "db=0")
+        if "replica" in self.features:
+            await self.order(self.nodes, "ACL", "SETUSER", "generated", *NOT_FOR_REPLICAS.split())
+        if not self.has_upgrade:
+            self.is_current.set()
 
     async def has_been_upgraded(self):
         """Waits for the other shards."""
         self.upgraded_count += 1
         if self.upgraded_count == len(self.shards):
-            await self.enable_new_features()
+            self.is_current.set()
         await self.is_current.wait()
-
-    async def enable_new_features(self):
-        async def is_enabled():
-            modules = "none" if "replica" in self.features else "all"
-            return await self.ask(self.nodes, "CONFIG", "SET", "enabled-modules", modules) == "OK"
-
-        async def is_unified():
-            return await self.ask(self.shards[0], "CLUSTER", "UNIFY") == "OK"
-
-        if self.has_shards and self.begins_without_gateway:
-            await until(is_unified, "CLUSTER UNIFY succeeds")
-        await until(is_enabled, "the modules can be chosen")
-        await self.order(self.nodes, "ACL", "SETUSER", "generated", "db=0")
-        if "replica" in self.features:
-            await self.order(self.nodes, "ACL", "SETUSER", "generated", *NOT_FOR_REPLICAS.split())
-        if "standalone port" in self.features:
-            settings = [str(word).removeprefix("--") for word in self.gateway_arguments()]
-            for node in self.data_nodes:
-                await self.order([node], "CONFIG", "SET", *settings)
-        self.is_current.set()
 
     async def destroy(self):
         self.close_connections()

@@ -82,12 +82,6 @@ class CachedValues(Workload):
     def __init__(self, installation, client):
         self.installation, self.client = installation, client
 
-    def hosts_that_may_refuse(self):
-        """Release 0.12 counts the packets that wait for an unresponsive peer toward maxmemory. It evicts all keys for
-        them, and then answers -OOM until the link closes."""
-        return {node.host for node in self.installation.nodes
-                if node.is_old and self.installation.upgrade == "upgrade from 0.12"}
-
     async def run(self):
         draw, serials = self.installation.random, self.serials
         values = dict.fromkeys(f"value:{next(serials)}" for _ in range(200))
@@ -95,11 +89,9 @@ class CachedValues(Workload):
             key = draw.choice(list(values))
             if draw.random() < 0.3:
                 value = b"%d" % next(serials)
-                excused = self.hosts_that_may_refuse()
                 reply = await self.client.do("SET", key, value)
                 require(reply == "OK" or has_failed(reply), f"a cache answers {reply}")
-                host = self.client.connection.name.rpartition(":")[0]
-                require(not reply.startswith("OOM") or host in excused, f"the cache on {host} answers {reply}")
+                require(not reply.startswith("OOM"), f"the cache on {self.client.connection.name} answers {reply}")
                 if reply == "OK":
                     values[key] = value
                 elif is_open(reply):

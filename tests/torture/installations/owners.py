@@ -21,12 +21,6 @@ def comparable(reply):
     return Error(reply.split()[0]) if isinstance(reply, Error) else reply
 
 
-def crashes_old_release(commands):
-    """Release 0.12 aborts if a pipeline has PFCOUNT before a command that blocks."""
-    names = {words[0] for words in commands}
-    return "PFCOUNT" in names and any(name.startswith(("BL", "BZ")) for name in names)
-
-
 async def send_atomically(client, model, commands, form):
     """Returns a reply for each command. If the whole has failed, each has that error."""
     if form in LUA_CALLS:
@@ -69,8 +63,6 @@ class Owner(Workload):
         fits_lua = not any(words[0].startswith(not_in_lua) for words in commands)
         form = draw.choice([form for form in forms if fits_lua or form not in LUA_CALLS])
         if form == "pipeline":
-            if crashes_old_release(commands) and not self.installation.is_current.is_set():
-                del commands[1:]
             replies = await self.client.pipeline(commands)
         else:
             replies = await send_atomically(self.client, model, commands, form)

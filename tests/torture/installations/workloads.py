@@ -19,8 +19,7 @@ class Workloads:
         self.reference = None  # the socket of the Redis server that predicts replies
 
     def ports(self):
-        return [port for port, feature in PORT_FEATURES.items()
-                if self.has(feature) and (self.installation.has_gateway or port != STANDALONE)]
+        return [port for port, feature in PORT_FEATURES.items() if self.has(feature)]
 
     def new_client(self, port=None, **options):
         draw = self.installation.random
@@ -71,7 +70,7 @@ class Workloads:
         return chosen
 
     async def for_this_release(self):
-        """These need features or corrections that an old release lacks."""
+        """These begin after an upgrade, because they may rely on corrections that the last release lacks."""
         installation, new_client = self.installation, self.new_client
         chosen = [kind(installation, new_client) for kind in
                   (users.Secrets, users.Guest, users.Library, users.Generated, memory.Expiry)]
@@ -81,8 +80,6 @@ class Workloads:
         # The port on which all keys and databases can be used together.
         whole = STANDALONE if self.has("standalone port") else None if installation.is_in_cluster_mode else MAIN
         if whole is not None:
-            if whole == STANDALONE and installation.begins_without_gateway:
-                chosen += await self.redis_owners(whole)
             chosen += await self.redis_owners(whole, is_split=True)
             if installation.random.random() < 0.6:  # Its keys keep slot 0 from moving.
                 chosen += await self.redis_owners(whole, setup=[("SELECT", 1)])

@@ -6,7 +6,6 @@
 #include "src/server/state/server_state.h"
 #include "storages/core/acl/users.h"
 #include "storages/generic/user_commands.h"
-#include "storages/shards/catalog_changes.h"
 
 /* Each case names a source of the users, so a new state of the node lacks them by default. */
 bool logins_lack_users(const struct server *server) {

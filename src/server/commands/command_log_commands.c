@@ -1,7 +1,6 @@
 /* command_log_commands.c: SLOWLOG and COMMANDLOG. SLOWLOG shows the `slow` log of COMMANDLOG. */
 #include "src/server/commands/commands.h"
 #include "src/server/monitor/observer.h"
-#include "storages/core/command/levels.h"
 
 static struct command_log *log_of(const struct command_call *call, enum command_log_kind kind) {
     return observer_command_log(call_server(call)->observer, kind);

@@ -27,7 +27,6 @@
 #include "storages/generic/enabled_modules.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/generic/user_commands.h"
-#include "storages/shards/catalog_changes.h"
 
 enum { CONFIG_GET_ID = 751 };
 

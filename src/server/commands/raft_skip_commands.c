@@ -86,7 +86,6 @@ static void run_retry(struct command_call *call) {
     decide(call, REPLICA_RETRY);
 }
 
-/* They have no `level`: the entry that raises the level may come after the one that crashes. */
 #define DECISION_ROW                                                                               \
     COMMANDS_RAFT_ROW,                                                                             \
         .waits = true,                                                                             \

@@ -13,7 +13,6 @@
 #include "src/server/control/witness.h"
 #include "src/server/peer/watchdog.h"
 #include "src/server/replication/source.h"
-#include "src/server/startup/setting_values.h"
 #include "src/server/state/memory_release.h"
 #include "storages/core/cluster/shard_state.h"
 #include "storages/core/keyspace/allowance.h"

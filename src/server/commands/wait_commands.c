@@ -7,7 +7,6 @@
 #include "src/server/commands/commands.h"
 #include "src/server/persistence/unsynced.h"
 #include "src/server/psync/psync.h"
-#include "storages/core/command/levels.h"
 #include "storages/core/command/wait_arguments.h"
 
 /* The other nodes in `nodes` (bits 1 << id) that have the log up to this index. A follower knows

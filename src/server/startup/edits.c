@@ -7,7 +7,6 @@
 #include "src/server/startup/machine.h"
 #include "src/server/startup/setting_values.h"
 #include "storages/core/acl/users.h"
-#include "storages/core/cluster/shard_state.h"
 #include "storages/generic/edit_command.h"
 #include "storages/generic/settings_commands.h"
 

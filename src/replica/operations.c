@@ -40,7 +40,6 @@ static enum raft_refusal keep(struct replica *replica) {
 
 static enum raft_refusal verify(struct replica *replica, uint64_t *index) {
     if (raft_transfer_target(replica->raft) != 0) return RAFT_REFUSED_HANDING_OVER;
-    if (replica_older_members(replica, PROTOCOL_OF_VERIFY) != 0) return RAFT_REFUSED_OLDER_MEMBERS;
     *index = replica_propose_verify(replica);
     return *index == 0 ? RAFT_REFUSED_NO_ROOM : RAFT_REFUSED_NONE;
 }
@@ -105,16 +104,7 @@ static void send_operation(struct replica *replica, struct open_operation *open)
         note_answer(open, &answer);
         return;
     }
-    uint32_t spoken = replica->speaks[replica->known_leader];
     bool is_decision = operation->kind >= REPLICA_SKIP;
-    if (is_decision && spoken != 0 && spoken < LEVEL_OF_SKIPS) {
-        note_answer(open,
-                    &(struct replica_answer){.refusal = RAFT_REFUSED_OLDER_NODE,
-                                             .index = replica->config.protocol < LEVEL_OF_SKIPS
-                                                          ? replica->config.raft.id
-                                                          : replica->known_leader});
-        return;
-    }
     struct replica_packet *packet = packet_create(replica->known_leader, true, PACKET_OPERATION);
     buffer_append_u64(&packet->head, open->number);
     buffer_append_u64(&packet->head, is_decision ? operation->index : operation->timeout_us);

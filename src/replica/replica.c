@@ -154,13 +154,12 @@ static struct replica *allocate(void) {
 }
 
 struct replica *replica_create(const struct replica_config *config, struct replica_moment moment) {
+    CHECK(config->protocol >= LEVEL_FLOOR);
     struct replica *replica = allocate();
     replica->config = *config;
     replica->callbacks = &callbacks;
     take_raft_config(replica);
     replica->now = replica->first = moment;
-    replica->time.wall_ms = moment.wall_ms;
-    replica->time.wall_us = moment.now_us;
     search_create(replica);
     replica_set_storages(replica, storages_create(config->hash_seed));
     replica->sessions = table_create(session_key, config->hash_seed);

@@ -118,9 +118,8 @@ void replica_tick(struct replica *replica, struct replica_moment moment) {
     replica_begin_event(replica, moment);
     replica->ticked_us = replica->now.now_us;
     if (replica->state == REPLICA_FOUNDING) return;
-    if (storages_level(replica->storages) >= LEVEL_OF_CELLS) journal_use_cells(replica->journal);
-    journal_allow_padding(replica->journal, storages_level(replica->storages) >= LEVEL_OF_PADDING &&
-                                                !replica->disk_space.needs_compaction);
+    journal_use_cells(replica->journal);
+    journal_allow_padding(replica->journal, !replica->disk_space.needs_compaction);
     journal_tick(replica->journal, replica->now.now_us);
     if (replica->snapshots.is_awaited) replica_receiver_await(replica);
     if (replica->state == REPLICA_RECOVERING) {
@@ -285,7 +284,7 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     if (clock < deadline) deadline = clock;
     if (replica->leading && !replica->halt.is_blocked) {
         int64_t next = next_tick_ms(replica);
-        int64_t present = (int64_t)replica_peek_present_ms(replica);
+        int64_t present = (int64_t)replica_present_ms(replica);
         if (next != INT64_MAX) {
             uint64_t wait_us = next <= present ? 1000 : (uint64_t)(next - present) * 1000;
             if (wait_us < 1000ull * 3600 * 1000 * 1000 &&

@@ -564,11 +564,8 @@ static struct history_command choose_command(struct world *world, uint32_t objec
     struct clients *clients = world->clients;
     struct object_use *use = &clients->objects[object];
     reads |= use->pushes >= PUSHES_PER_OBJECT;
-    uint32_t flavours = use->flavours;
-    if (!clients_have_reached_level(world, LEVEL_OF_REDIS_8))
-        flavours = flavours_of_redis_7(flavours);
     struct history_command command =
-        flavours_command(&world->random, flavours, reads, &clients->next_token);
+        flavours_command(&world->random, use->flavours, reads, &clients->next_token);
     use->pushes += flavours_call_pushes(command.call);
     return command;
 }
@@ -843,11 +840,6 @@ static void work_as_guest(struct world *world, struct client *client, struct buf
     } while (!granting_is_last(world, due++));
 }
 
-/* At earlier levels a pause can reorder the batches of a node. */
-static bool wants_pause(struct world *world) {
-    return clients_have_reached_level(world, LEVEL_OF_PAUSE_ORDER) && pausing_is_wanted(world);
-}
-
 /* A transaction that only reads goes through the log, but CLIENT PAUSE WRITE lets it pass. */
 static void pause_or_probe(struct world *world, struct client *client, struct buffer *out) {
     if (world_chance(world, 300)) {
@@ -884,7 +876,7 @@ static void ask_something(struct world *world, struct client *client, struct buf
     } else if (!client->watches && cluster_mode_wants_switch(world)) {
         cluster_mode_write_switch(out, world_chance(world, 600));
         expect(client, WAITING_NOISE, 0);
-    } else if (!client->watches && wants_pause(world)) {
+    } else if (!client->watches && pausing_is_wanted(world)) {
         pause_or_probe(world, client, out);
     } else if (!client->watches && counting_is_wanted(world, index)) {
         count_on(world, client, out);
@@ -1003,7 +995,7 @@ static void ask_shard(struct world *world, struct client *client, struct buffer 
     } else if (world->coordinator->favors_jobs && !counting_is_open(world, index) &&
                world_chance(world, 150)) {
         work(world, client, out, false);
-    } else if (wants_pause(world)) {
+    } else if (pausing_is_wanted(world)) {
         pause_or_probe(world, client, out);
     } else if (!counting_is_open(world, index) && backups_want_link(world)) {
         expect(client, WAITING_LINK, backups_write_link(world, out));
@@ -1329,8 +1321,8 @@ static void take_news(struct world *world, uint32_t index, const struct reply_va
     }
 }
 
-/* Where a node died before the others heard which version it speaks, they refuse what came later
- * than the oldest until it is replaced, and serve the rest. */
+/* Where a node died before the others heard which version it speaks, they refuse what came after
+ * the floor until it is replaced, and serve the rest. */
 static bool is_refused_for_level(const struct reply_value *value) {
     static const char *const texts[] = {"known to all nodes", "all nodes know"};
     for (size_t i = 0; i < COUNT_OF(texts) && value->type == REPLY_ERROR; i++)

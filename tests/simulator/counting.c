@@ -58,7 +58,7 @@ bool counting_is_open(const struct world *world, uint32_t client) {
 }
 
 static bool uses_conditions(const struct world *world, uint32_t client) {
-    return world->peer_protocol >= LEVEL_OF_REDIS_8 && (world->options->seed + client) % 2 == 0;
+    return (world->options->seed + client) % 2 == 0;
 }
 
 static void format_exec(const struct world *world, uint32_t client, char exec[static LINE_SIZE]) {

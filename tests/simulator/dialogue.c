@@ -133,15 +133,9 @@ bool dialogue_is_unconfirmed(const struct reply_value *value) {
     return dialogue_is_error(value, "INCOMPLETE the change was made, but ");
 }
 
-/* A gateway cannot use a shard that is being upgraded. */
-static bool is_of_other_version(const struct reply_value *value) {
-    return dialogue_is_error(value, "ERR the shard of this key is too old") ||
-           dialogue_is_error(value, "ERR a shard has a node that is older") ||
-           dialogue_is_error(value, "ERR the shards do not share their users");
-}
-
 bool dialogue_certainly_not(const struct reply_value *value) {
-    return dialogue_is_redirection(value) || is_of_other_version(value) ||
+    return dialogue_is_redirection(value) ||
+           dialogue_is_error(value, "ERR the shards do not share their users") ||
            dialogue_is_error(value, "CLUSTERDOWN") || dialogue_is_error(value, "LOADING") ||
            is_above_level(value) || dialogue_is_error(value, "MISCONF") ||
            dialogue_is_error(value, "EXECABORT") || dialogue_is_error(value, "CROSSSLOT") ||

@@ -19,8 +19,7 @@ static bool is_due(const struct replica *replica, uint8_t db, struct bytes key) 
     const struct item *item = keyspace_physical(storages, db, key);
     return item != NULL && (item->flags & ITEM_DEADLINE) != 0 &&
            !keyspace_has_expired(storages, item) &&
-           storages_log_ms(storages, item_deadline(item)) <=
-               (int64_t)replica_peek_present_ms(replica);
+           storages_log_ms(storages, item_deadline(item)) <= (int64_t)replica_present_ms(replica);
 }
 
 static void check_answer(struct session *session, const struct replica_observed *observed) {

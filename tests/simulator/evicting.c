@@ -45,7 +45,7 @@ void evicting_age_scripts(struct world *world) {
         uint64_t draw =
             random_mix(world->options->seed ^ world->result->figures.operations << 8 ^ id);
         if (replica != NULL && draw % 2 == 0 &&
-            storages_level(replica_storages(replica)) >= LEVEL_OF_SCRIPT_USES)
+            storages_level(replica_storages(replica)) >= LEVEL_FLOOR)
             replica_storages(replica)->scripts.additions += SCRIPTS_AGING_ADDITIONS;
     }
 }

@@ -80,14 +80,6 @@ uint32_t flavours_choose(struct random *random, uint32_t from) {
     return chosen;
 }
 
-uint32_t flavours_of_redis_7(uint32_t mask) {
-    if (mask >> FLAVOUR_compare & 1) mask |= 1u << FLAVOUR_pair;
-    if (mask >> FLAVOUR_bounded & 1) mask |= 1u << FLAVOUR_counter;
-    if (mask >> FLAVOUR_fields & 1) mask |= 1u << FLAVOUR_timed;
-    if (mask >> FLAVOUR_fifeq & 1) mask |= 1u << FLAVOUR_map;
-    return mask & ((1u << FLAVOUR_compare) - 1); /* The newer flavours come last. */
-}
-
 static enum history_call draw(struct random *random, const enum history_call *calls) {
     uint32_t count = 0;
     while (calls[count] != END)

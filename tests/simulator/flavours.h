@@ -16,8 +16,6 @@ enum flavour { FLAVOURS(FLAVOUR_ENUMERATOR) FLAVOUR_COUNT };
 
 /* Few of those in the mask `from`, now and then all, as bits. */
 uint32_t flavours_choose(struct random *random, uint32_t from);
-/* For a cluster below LEVEL_OF_REDIS_8: replaces the newer flavours by older ones on their keys. */
-uint32_t flavours_of_redis_7(uint32_t flavours);
 /* The next command for an object of these flavours; uses up tokens. */
 struct history_command flavours_command(struct random *random, uint32_t flavours, bool reads,
                                         int64_t *next_token);

@@ -115,7 +115,6 @@ void granting_create(struct world *world) {
         granting->at[i].right = NOBODY;
     if (!is_on(world)) return;
     command_registry_add(world->registry, world->coordinator == NULL ? &family : &for_shards);
-    if (world->peer_protocol < LEVEL_OF_USERS) world->peer_protocol = LEVEL_OF_USERS;
 }
 
 void granting_destroy(struct world *world) {

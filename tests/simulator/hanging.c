@@ -82,8 +82,8 @@ static bool can_report(const struct world *world, const struct node *from, const
     if (from->held_until_us >= world->now_us || to->held_until_us >= world->now_us) return false;
     if (from == to) return true;
     const struct link *link = &world->links[from->id][to->id];
-    return from->replica->speaks[to->id] >= LEVEL_OF_DISK_STATE && from->link_up[to->id] &&
-           !link->cut && link->drop_per_mille == 0 && link->delay_max_us <= CALM_DELAY_US &&
+    return from->link_up[to->id] && !link->cut && link->drop_per_mille == 0 &&
+           link->delay_max_us <= CALM_DELAY_US &&
            link->last_us[0] <= world->now_us + CALM_DELAY_US && to->inbox_count < 64;
 }
 

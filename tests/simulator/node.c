@@ -103,6 +103,7 @@ void node_start(struct world *world, struct node *node) {
     configure_long_turns(world, node, &config);
     slow_entries_configure(node, &config);
     if (world->memory != NULL) node_memory_configure(node, &config);
+    node->protocol = world->now_us < world->upgrade_us ? LEVEL_FLOOR : config.protocol;
     node->boots++;
     node->phase = PHASE_IDLE;
     node->ready_us = world->now_us;
@@ -288,6 +289,11 @@ static bool is_strangers(const struct node *node, const struct inbox_item *item)
     return uuid > item->uuid; /* They are given out in order. */
 }
 
+uint32_t node_protocol_with(const struct node *node, const struct node *peer) {
+    return node->protocol == LEVEL_NEWEST && peer->protocol == LEVEL_NEWEST ? LEVEL_NEWEST
+                                                                            : LEVEL_FLOOR;
+}
+
 static void take_inbox(struct world *world, struct node *node) {
     struct inbox_item item = node->inbox[node->inbox_first++];
     node->inbox_count--;
@@ -300,7 +306,9 @@ static void take_inbox(struct world *world, struct node *node) {
         return;
     }
     if (item.link >= 0) {
-        if (item.link == 1) replica_peer_speaks(node->replica, item.from, world->peer_protocol);
+        if (item.link == 1)
+            replica_peer_speaks(node->replica, item.from,
+                                node_protocol_with(node, &world->nodes[item.from]));
         replica_peer_link(node->replica, item.from, item.link == 1, node_moment(world, node));
         return;
     }

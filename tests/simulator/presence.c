@@ -52,8 +52,7 @@ void presence_destroy(struct world *world) {
 }
 
 bool presence_has_client(const struct world *world, uint32_t client) {
-    bool is_chosen = world->options->seed % 3 == 0 || (world->options->seed % 3 == 1 && client % 2);
-    return is_chosen && world->peer_protocol >= LEVEL_OF_REDIS_8;
+    return world->options->seed % 3 == 0 || (world->options->seed % 3 == 1 && client % 2);
 }
 
 void presence_begin(struct world *world, uint32_t client, struct session *session) {

@@ -38,8 +38,7 @@ struct replicating {
 /* Crashing commands are left out: a node applies bytes there that it never lives to send. */
 void replicating_create(struct world *world) {
     bool is_wanted = random_mix(world->options->seed ^ 0x9517c) % 3 == 0;
-    if (!is_wanted || world->crashing != NULL || world->peer_protocol < LEVEL_OF_REPLICATION)
-        return;
+    if (!is_wanted || world->crashing != NULL) return;
     world->replicating = memory_allocate_zeroed(sizeof(*world->replicating));
     random_init(&world->replicating->random, world->options->seed);
 }

@@ -394,9 +394,9 @@ void world_set_up(struct world *world, const struct world *first) {
     if (world == first) create_registry(world);
     world->registry = first->registry;
     /* Decided beside the world's own chance. */
-    world->peer_protocol = random_mix(world->options->seed ^ 0xce11) % 4 == 0 ? 4 : LEVEL_NEWEST;
+    uint64_t draw = random_mix(world->options->seed ^ 0xce11);
+    if (draw % 4 == 0) world->upgrade_us = 1 + draw / 4 % (4 * 1000 * 1000);
     world->witnesses.is_used = roles_seed_has_witnesses(world->options) && world->node_count > 1;
-    if (world->witnesses.is_used || world->options->has_search) world->peer_protocol = LEVEL_NEWEST;
     world->result->figures.witness_seeds |= world->witnesses.is_used;
     world->checks = checks_create();
     uint64_t uuid_before = world->member_plan.next_uuid;
@@ -556,27 +556,11 @@ uint64_t world_patience_us(const struct world *world) {
     return patience_us(world) + feeding_us(world) + transfer_us;
 }
 
-/* While a member can't be heard, a cluster that has just begun does not know what all understand:
- * who asks for what is newer than the first release waits for that like any write. */
-static bool awaits_level(const struct world *world) {
-    for (uint32_t id = 1; id <= world->node_count; id++) {
-        struct replica *replica = world->nodes[id].replica;
-        if (replica != NULL && replica_serves(replica) &&
-            storages_level(replica_storages(replica)) < world->peer_protocol)
-            return true;
-    }
-    return false;
-}
-
 /* All that are well serve before long. */
 bool world_comes_back(struct world *world) {
     clients_spread(world);
     uint64_t began_us = world->now_us, bound_us = world_patience_us(world);
     bool came = world_run_until(world, began_us + bound_us, all_serve);
-    if (!came && world->ailing != 0 && awaits_level(world)) {
-        bound_us += world->replica_config.unsealed_wait_us;
-        came = world_run_until(world, began_us + bound_us, all_serve);
-    }
     if (!came) {
         if (world->is_hopeless) return false; /* Nobody may speak for what a majority has lost. */
         struct buffer text = {0};

@@ -412,6 +412,7 @@ struct node {
     uint64_t log_retain;         /* how much of its log it keeps behind snapshots */
     struct raft_position joined; /* see raft_config */
     struct replica *replica;     /* NULL: down */
+    uint32_t protocol;           /* that its process announces */
     struct simulated_disk *disk;
     struct simulated_disk_config disk_config;
     uint64_t operation; /* the last one that an operator asked of it; all up to it may be open */
@@ -561,7 +562,7 @@ struct world {
     struct link links[NODES_MAX + 1][NODES_MAX + 1];
     struct command_registry *registry;
     struct replica_config replica_config; /* what all nodes share */
-    uint32_t peer_protocol;               /* that they hear each other speak */
+    uint64_t upgrade_us; /* a node that starts before this time announces LEVEL_FLOOR */
 
     bool fault_on[FAULT_COUNT];
     uint64_t fault_gap_us;
@@ -682,6 +683,8 @@ uint64_t world_wall_ms(const struct world *world); /* what a correct wall clock 
 struct replica_moment node_moment(const struct world *world, const struct node *node);
 /* When the node has something to do; UINT64_MAX: it waits for others. */
 uint64_t node_due_us(struct world *world, const struct node *node);
+/* The version that the handshake of these two chooses. */
+uint32_t node_protocol_with(const struct node *node, const struct node *peer);
 /* Its watchdog speaks, if the loop is inside a long turn (SAFETY 16). */
 void node_watchdog(struct world *world, const struct event *event);
 /* Its next effects, until the end of a turn or until it stops. */

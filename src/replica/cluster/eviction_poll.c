@@ -13,7 +13,7 @@ bool replica_poll_key_usage(struct replica *replica, struct bytes names) {
     for (uint32_t i = 0; members != NULL && i < members->count; i++) {
         uint32_t id = members->at[i].id;
         if (id == replica->config.raft.id || !replica->link_up[id] ||
-            replica->speaks[id] < PROTOCOL_OF_USES || replica_knows_as_witness(replica, id))
+            replica_knows_as_witness(replica, id))
             continue;
         struct replica_packet *packet = packet_create(id, false, PACKET_USES_ASK);
         buffer_append_bytes(&packet->head, names);

@@ -44,11 +44,9 @@ uint32_t replica_nodes_in_touch(const struct replica *replica) {
 void replica_tell_heard(struct replica *replica, bool begins) {
     if (journal_is_full(replica->journal)) return;
     const struct waiters *waiters = storages_waiters(replica->storages);
-    bool may_tell = storages_level(replica->storages) >= LEVEL_OF_WAITERS;
-    begins = begins && may_tell;
     /* A stalled node may have waiters in entries that are not applied yet, too. */
-    bool matters = begins || (replica->availability.stalled != 0 && may_tell) ||
-                   waiters_count(waiters) > 0 || waiters_have_silent(waiters);
+    bool matters = begins || replica->availability.stalled != 0 || waiters_count(waiters) > 0 ||
+                   waiters_have_silent(waiters);
     bool is_told = !begins && replica->heard_index > replica->applied_index;
     if (LIKELY(!matters) || is_told) return;
     uint32_t heard = nodes_in_touch(replica, false);
@@ -89,8 +87,7 @@ static uint32_t living_nodes(const struct replica *replica) {
 
 /* Once for each silence, and again by each new leader: that changes nothing. */
 static void give_up_silent(struct replica *replica) {
-    if (LIKELY(!has_listeners(replica)) || storages_level(replica->storages) < LEVEL_OF_WAITERS)
-        return;
+    if (LIKELY(!has_listeners(replica))) return;
     uint32_t heard = living_nodes(replica) & ~replica->availability.released;
     for (uint32_t i = 0; i < replica->origins.count; i++) {
         const struct origin *origin = &replica->origins.at[i];

@@ -14,7 +14,7 @@ enum { REJOIN_BURST = 8, REJOIN_INTERVAL_US = 60 * 1000 * 1000 };
 /* Why a node at a member's address is left to the operator. */
 #define REJOIN_OBSTACLES(X)                                                                        \
     X(NONE, "")                                                                                    \
-    X(OFF_ON_NODE, "the new node was started without it, or with an older peer protocol")          \
+    X(OFF_ON_NODE, "the new node was started without it")                                          \
     X(OFF_ON_MEMBER, "it is not set on the member that was asked")                                 \
     X(UNCONFIRMED, "the new node is not the only one that answers at that address")                \
     X(OTHER_ROLE, "the new node's raft-role differs from the member's")                            \

@@ -27,7 +27,6 @@ uint64_t disk_watch_deadline_us(const struct replica *replica);
 void disk_watch_send_report(struct replica *replica, uint32_t peer);
 enum error disk_watch_receive_report(struct replica *replica, uint32_t from,
                                      struct bytes body) MUST_USE;
-void disk_watch_forget_report(struct replica *replica, uint32_t peer);
 /* Leader: replica_available_nodes() for a peer, which may be silent for an election timeout. */
 bool replica_peer_is_available(const struct replica *replica, const struct raft_peer_status *peer);
 
@@ -86,8 +85,7 @@ enum error roles_receive_report(struct replica *replica, uint32_t from, struct b
 /* Times are taken from others up to this one, and offsets up to it either way: 35,000 years. */
 static const uint64_t TIME_MAX_MS = (uint64_t)1 << 50;
 /* Log time now: the leader's stamps; another node's estimate of them. */
-uint64_t replica_present_ms(struct replica *replica);
-uint64_t replica_peek_present_ms(const struct replica *replica);
+uint64_t replica_present_ms(const struct replica *replica);
 /* An entry that is applied has this stamp; `is_present`: it was made at this node's request. */
 void replica_follow_stamp(struct replica *replica, uint64_t stamp_ms, bool is_present);
 /* After each look at the clocks: a wall clock that jumps ahead of the boot clock may tell that both
@@ -136,7 +134,18 @@ void script_uses_receive(struct replica *replica, struct bytes names);
 void script_uses_apply(struct replica *replica, struct bytes names);
 
 /* --- level.c ---------------------------------------------------------------------------------- */
-/* Leader: raises it when all members speak more. */
+/* False from the start of a new cluster, or of a node with an old directory, until it has applied
+ * a leader's LEVEL entry. Until then the node has no origin, runs no read, and neither leads a
+ * shard nor connects to a source. The origin covers a rollback, which replays the log before that
+ * entry. */
+static inline bool replica_has_reached_floor(const struct replica *replica) {
+    return replica->proposer.origin != 0 || storages_level(replica->storages) >= LEVEL_FLOOR;
+}
+
+/* Proposes the floor as a new leader's first entry, if necessary. All that the leader proposes
+ * later is therefore applied at the floor or above, even if it was proposed below it. */
+void replica_propose_floor(struct replica *replica);
+/* Leader: raises the level when all members support a higher one. */
 void replica_tend_level(struct replica *replica);
 void replica_apply_level(struct replica *replica, struct bytes body);
 /* Of a snapshot that was loaded: false, and the node takes no part, if it speaks less. */
@@ -153,6 +162,8 @@ const char *replica_refuse_above_level(struct replica *replica, const struct req
 bool replica_surely_leads(const struct replica *replica);
 /* The same, and it has applied everything that is committed (SAFETY 2). */
 bool replica_is_current_leader(const struct replica *replica);
+/* Whether raft-read-mode local is in effect, so that no read needs an index. */
+bool replica_reads_locally(const struct replica *replica);
 /* Asks for a read index beside those that this turn's reads may want; returns its context: passed
  * as a barrier is (replica_barrier_is_passed). */
 uint64_t replica_ask_for_index(struct replica *replica);

@@ -48,10 +48,9 @@ struct member_memory {
 /* What this node knows about the members' memory (smallest_member.h); not replicated. */
 struct cluster_memory {
     struct member_memory members[RAFT_NODES_MAX + 1];
-    uint64_t data_bytes; /* as last measured */
-    int64_t growth;      /* of the meter at that time */
-    uint64_t announced;  /* its own free capacity at the last large change */
-    uint32_t announced_level;
+    uint64_t data_bytes;  /* as last measured */
+    int64_t growth;       /* of the meter at that time */
+    uint64_t announced;   /* its own free capacity at the last large change */
     uint64_t entry_index; /* leader: the last MEMORY entry */
 };
 

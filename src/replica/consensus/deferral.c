@@ -30,13 +30,12 @@ void replica_report_memory(struct replica *replica, const struct replica_memory 
 }
 
 void deferral_open_batch(struct replica *replica, struct batch *batch) {
-    uint32_t level = storages_level(replica->storages);
-    bool has_gate = level >= LEVEL_OF_MEMORY_GATE && replica->free_memory.fullest.node != 0;
-    if (!has_gate && (!replica->deferral.is_limited || level < LEVEL_OF_LIMITS)) return;
+    bool has_gate = replica->free_memory.fullest.node != 0;
+    if (!has_gate && !replica->deferral.is_limited) return;
     static const char blank[GATED_ARGUMENT_SIZE];
     struct command_record fields = {.id = RECORD_ALLOWANCE, .count = 1};
-    size_t gate_size = level >= LEVEL_OF_DELIVERIES ? MEMORY_GATE_SIZE : MEMORY_GATE_OLD_SIZE;
-    struct bytes argument = bytes_of(blank, ALLOWANCE_ARGUMENT_SIZE + (has_gate ? gate_size : 0));
+    struct bytes argument =
+        bytes_of(blank, has_gate ? GATED_ARGUMENT_SIZE : ALLOWANCE_ARGUMENT_SIZE);
     batch_append(batch, &fields, &argument, NULL);
     batch->has_allowance = true;
 }
@@ -48,8 +47,7 @@ static void write_allowance(const struct replica *replica, struct batch *batch,
     const struct deferral *deferral = &replica->deferral;
     char *record = batch->image + ENTRY_HEADER_SIZE;
     char *argument = record + COMMAND_RECORD_SIZE + sizeof(uint32_t);
-    size_t gate_size = load_u32(record + COMMAND_RECORD_SIZE) - ALLOWANCE_ARGUMENT_SIZE;
-    bool has_gate = gate_size > 0;
+    bool has_gate = load_u32(record + COMMAND_RECORD_SIZE) == GATED_ARGUMENT_SIZE;
     if (!deferral->is_limited && !has_gate) {
         store_u16(record + 4, RECORD_CANCELLED);
         return;
@@ -67,9 +65,7 @@ static void write_allowance(const struct replica *replica, struct batch *batch,
     gate.is_retry = retries_gate;
     gate.sender_class = sender_class;
     gate.waiter_class = waiter_class;
-    char saved[MEMORY_GATE_SIZE];
-    memory_gate_write(&gate, saved);
-    memcpy(argument + ALLOWANCE_ARGUMENT_SIZE, saved, gate_size);
+    memory_gate_write(&gate, argument + ALLOWANCE_ARGUMENT_SIZE);
 }
 
 void deferral_seal_batch(struct replica *replica, struct batch *batch, uint8_t waiter_class) {

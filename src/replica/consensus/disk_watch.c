@@ -22,8 +22,7 @@ static void set_report(struct availability *availability, uint32_t node, struct 
 }
 
 void disk_watch_send_report(struct replica *replica, uint32_t peer) {
-    bool is_older = replica->speaks[peer] != 0 && replica->speaks[peer] < LEVEL_OF_DISK_STATE;
-    if (peer == replica->config.raft.id || is_older) return;
+    if (peer == replica->config.raft.id) return;
     struct disk_report disk = replica_disk_report(replica, replica->config.raft.id);
     struct replica_packet *packet = packet_create(peer, false, PACKET_DISK);
     buffer_append_byte(&packet->head, (char)disk.state);
@@ -43,10 +42,6 @@ enum error disk_watch_receive_report(struct replica *replica, uint32_t from, str
                (struct disk_report){(enum disk_state)body.data[0], body.data[1] == 1,
                                     load_u64(body.data + 2)});
     return ERROR_NONE;
-}
-
-void disk_watch_forget_report(struct replica *replica, uint32_t peer) {
-    set_report(&replica->availability, peer, (struct disk_report){0});
 }
 
 /* --- measuring -------------------------------------------------------------------------------- */
@@ -82,19 +77,15 @@ static void report_own_disk(struct replica *replica, uint64_t limit_us) {
                                                          : DISK_STATE_OK;
     disk.lacks_space =
         disk.state == DISK_STATE_STALLED && !is_deleted && journal_is_exhausted(replica->journal);
-    struct disk_report last = replica_disk_report(replica, self);
-    bool has_changed = disk.state != last.state;
-    /* A node whose disk stalled before it had applied a feature level sends no clock packets. */
-    bool repeats =
-        disk.state == DISK_STATE_STALLED && disk.waited_us / limit_us != last.waited_us / limit_us;
+    bool has_changed = disk.state != replica_disk_report(replica, self).state;
     set_report(&replica->availability, self, disk);
-    if (LIKELY(!has_changed && !repeats)) return;
+    if (LIKELY(!has_changed)) return;
     const struct members *members = raft_members(replica->raft);
     for (uint32_t i = 0; i < members->count; i++)
         disk_watch_send_report(replica, members->at[i].id);
     /* The core compares the disks by their progress on an entry, so an idle leader needs one. */
     bool is_idle = raft_persisted_index(replica->raft) == raft_last_index(replica->raft);
-    if (has_changed && disk.state == DISK_STATE_STALLED && is_idle) replica_propose_tick(replica);
+    if (disk.state == DISK_STATE_STALLED && is_idle) replica_propose_tick(replica);
 }
 
 /* --- consequences ----------------------------------------------------------------------------- */
@@ -133,7 +124,7 @@ static void assess_stalled_nodes(struct replica *replica, uint64_t limit_us) {
     struct availability *availability = &replica->availability;
     uint32_t members = members_all(raft_members(replica->raft)) | 1u << replica->config.raft.id;
     for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++)
-        if ((members & 1u << id) == 0) disk_watch_forget_report(replica, id);
+        if ((members & 1u << id) == 0) set_report(availability, id, (struct disk_report){0});
     uint32_t reachable = disk_watch_reachable_nodes(replica);
     bool works = raft_is_quorum(replica->raft, replica_available_nodes(replica, reachable));
     availability->lacks_disk_quorum = !works && raft_is_quorum(replica->raft, reachable);

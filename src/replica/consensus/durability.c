@@ -4,7 +4,6 @@
  * says so when a link comes up, and again before each periodic clock packet, because packets may be
  * lost. Other nodes send nothing. */
 #include "src/replica/consensus/consensus_internal.h"
-#include "storages/core/command/levels.h"
 
 /* A peer that sends its clock this long after its last notice was restarted with syncs. */
 enum { NOTICE_LIFETIME_US = 10 * 1000 * 1000 };
@@ -29,10 +28,8 @@ uint32_t replica_syncing_peers(const struct replica *replica) {
     /* Its peers most likely have the same setting, and may not have said so yet. */
     if (replica->config.sync != JOURNAL_SYNC_ALWAYS) return 0;
     uint32_t peers = 0;
-    for (uint32_t peer = 1; peer <= RAFT_NODES_MAX; peer++) {
-        bool cannot_notify = replica->speaks[peer] != 0 && replica->speaks[peer] < LEVEL_OF_REDIS_8;
-        if (replica->unsynced_until_us[peer] == 0 && !cannot_notify) peers |= 1u << peer;
-    }
+    for (uint32_t peer = 1; peer <= RAFT_NODES_MAX; peer++)
+        if (replica->unsynced_until_us[peer] == 0) peers |= 1u << peer;
     return peers;
 }
 

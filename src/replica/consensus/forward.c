@@ -96,8 +96,6 @@ static uint64_t open_batch_free_us(const struct replica *replica) {
     if (replica->proposer.inflight_count == 0 ||
         replica->proposer.open->body_size >= SEAL_LARGE_BYTES)
         return throttled_us;
-    /* At earlier levels CLIENT PAUSE can reorder batches that are in flight together. */
-    if (storages_level(replica->storages) < LEVEL_OF_PAUSE_ORDER) return UINT64_MAX;
     /* Its disconnects must reach the new leader before this node's first acknowledgement does
      * (cluster/liveness.c). */
     if (UNLIKELY(replica->proposer.open->awaited_leader)) return throttled_us;
@@ -248,27 +246,10 @@ void replica_seal(struct replica *replica, uint8_t waiter_class) {
     replica_seal_batch(replica, batch);
 }
 
-/* An older member would take that flag for RECORD_OUT_OF_MEMORY. */
-static void remove_span_flags(const struct replica *replica, struct batch *batch) {
-    char *at = batch->image + ENTRY_HEADER_SIZE;
-    struct bytes rest = bytes_of(at, batch->body_size);
-    for (struct command_record record; command_record_take(&rest, &record); at += record.size) {
-        if (LIKELY((record.flags & RECORD_MAY_SPAN_SLOTS) == 0)) continue;
-        const struct command *command = command_by_id(replica->config.registry, record.id);
-        if (command != NULL && record_may_span_slots(&record, command))
-            at[RECORD_FLAGS_OFFSET] = (char)(record.flags & ~RECORD_MAY_SPAN_SLOTS);
-    }
-}
-
-/* The node has applied the entry that opened its origin, so it knows the feature level. */
 void replica_seal_batch(struct replica *replica, struct batch *batch) {
-    if (UNLIKELY(storages_level(replica->storages) < LEVEL_OF_REMOTE_ORIGINS))
-        remove_span_flags(replica, batch);
     release_attachments(batch);
     uint32_t flags = REPLICA_ENTRY_BATCH | (storages_pause(replica->storages)->count & 0xff) << 8;
-    if (replica->proposer.inflight_count > 0 &&
-        storages_level(replica->storages) >= LEVEL_OF_LIMITS)
-        flags |= BATCH_FOLLOWS;
+    if (replica->proposer.inflight_count > 0) flags |= BATCH_FOLLOWS;
     proposer_seal(&replica->proposer, batch, flags, replica->now.now_us);
     replica->statistics.batches_sealed++;
     disk_space_sealed(replica, ENTRY_HEADER_SIZE + batch->body_size);
@@ -351,8 +332,7 @@ void replica_resend_to_new_leader(struct replica *replica) {
 void replica_ask_for_origin(struct replica *replica) {
     bool is_wanted = replica->proposer.origin == 0 && !replica->is_removed && !replica->stopping;
     if (!is_wanted || replica->known_leader == 0) return;
-    /* Without an origin, this node neither serves nor proposes commands. */
-    if (storages_level(replica->storages) < LEVEL_FLOOR) return;
+    if (!replica_has_reached_floor(replica)) return;
     /* A witness seals nothing, but the entry ends the waits of the clients that it had as a data
      * node, and records its role. */
     if (replica->config.is_witness &&

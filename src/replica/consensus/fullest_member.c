@@ -129,9 +129,7 @@ static void consider(struct fullest_member *fullest, struct fullest_member membe
 
 uint64_t replica_delivery_reserve(const struct replica *replica, uint64_t element_bytes) {
     const struct memory_limit *smallest = &storages_meter(replica->storages)->limit;
-    if (element_bytes <= MEMORY_LARGE_ELEMENT_BYTES || smallest->node == 0 ||
-        storages_level(replica->storages) < LEVEL_OF_DELIVERIES)
-        return 0;
+    if (element_bytes <= MEMORY_LARGE_ELEMENT_BYTES || smallest->node == 0) return 0;
     return delivery_reserve(smallest->process_bytes, memory_round_up(element_bytes),
                             storages_shards(replica->storages) != NULL);
 }
@@ -229,7 +227,7 @@ void fullest_member_send_report(struct replica *replica, uint32_t to) {
     buffer_append_u64(&packet->head, own->index);
     buffer_append_byte(&packet->head, (char)own->is_releasing);
     buffer_append_byte(&packet->head, (char)own->evicts);
-    if (replica->leading && storages_level(replica->storages) >= LEVEL_OF_DELIVERIES) {
+    if (replica->leading) {
         buffer_append_byte(&packet->head, (char)replica->free_memory.waiter_class);
         buffer_append_u64(&packet->head, own->buffer_bytes);
     }
@@ -341,9 +339,6 @@ void replica_report_free_memory(struct replica *replica,
                                         .is_releasing = measurement->is_releasing,
                                         .evicts = measurement->evicts};
     memory->wanted_reserve = (int64_t)measurement->delivery_reserve;
-    memory->has_new_gateways =
-        storages_level(replica->storages) >= LEVEL_OF_GATEWAY_ROOM &&
-        !shard_state_has_older(storages_shards(replica->storages), LEVEL_OF_GATEWAY_ROOM);
     note_deliveries(replica, &report);
     CHECK(is_valid(&report));
     memory->reports[replica->config.raft.id] = report;
@@ -379,7 +374,7 @@ struct memory_gate fullest_member_gate(const struct replica *replica) {
                                     intake_within(smaller(full_bytes, fullest->exhausted_bytes)),
                                 .exhausted_room = intake_within(fullest->exhausted_bytes),
                                 .delivery_bytes = delivery_bytes_of(replica, fullest),
-                                .has_new_gateways = replica->free_memory.has_new_gateways};
+                                .has_new_gateways = true};
 }
 
 int64_t fullest_member_room(const struct replica *replica) {
@@ -412,8 +407,7 @@ void fullest_member_note_gateways(struct replica *replica, uint8_t least_class) 
 }
 
 bool fullest_member_awaits_release(const struct replica *replica) {
-    return storages_level(replica->storages) >= LEVEL_OF_MEMORY_GATE &&
-           (own_report(replica)->is_releasing || !replica_fullest_is_confirmed(replica, 0));
+    return own_report(replica)->is_releasing || !replica_fullest_is_confirmed(replica, 0);
 }
 
 bool fullest_member_permits_retry(const struct replica *replica, uint64_t index) {

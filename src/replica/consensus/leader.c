@@ -64,6 +64,7 @@ void replica_begin_leading(struct replica *replica) {
             (void)replica_read_clock(entry_body(entry.image), &offset_ms);
     }
     replica_begin_clock(replica, offset_ms);
+    replica_propose_floor(replica);
 }
 
 static void send_expect(struct replica *replica, uint32_t to, uint64_t origin, uint64_t number) {
@@ -147,8 +148,6 @@ enum error replica_accept_origin(struct replica *replica, uint32_t from, struct 
     /* A node that was removed, or has lost its directory, opens none. */
     bool is_member = origin_is_of_a_member(&origin, raft_members(replica->raft));
     if (!replica->leading || !is_member || replica_is_handing_over(replica)) return ERROR_NONE;
-    if (origin.is_witness && storages_level(replica->storages) < LEVEL_OF_WITNESSES)
-        return ERROR_NONE; /* The witness has scanned further, and asks again. */
     if (origins_find_boot(&replica->tail_origins, origin.uuid, origin.nonce) != NULL) {
         return ERROR_NONE; /* on its way */
     }

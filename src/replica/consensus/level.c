@@ -1,9 +1,8 @@
-/* level.c: the level (storages.h): what may stand in the log, since every member understands it.
+/* level.c: the feature level (levels.h), which determines what the log may contain.
  *
- * The leader alone raises it, once it has heard every member speak more, learners among them: by an
- * entry, so that each node goes on from there at the same place. It goes straight to the newest
- * version that all speak. A node that was let in meanwhile and speaks less, or was set back, stops
- * at that entry, or at a snapshot behind it, and says why. */
+ * Only the leader raises it, by an entry, to the newest version that all members support, learners
+ * included. It raises a level below the floor without waiting for any member. A node that supports
+ * less stops at that entry, or at a later snapshot, and reports the reason. */
 #include <stdio.h>
 
 #include "src/replica/consensus/consensus_internal.h"
@@ -24,16 +23,24 @@ static uint32_t spoken_by_all(const struct replica *replica) {
     return spoken < LEVEL_FLOOR ? LEVEL_FLOOR : spoken;
 }
 
+static void propose_level(struct replica *replica, uint32_t level) {
+    char body[LEVEL_BODY_SIZE];
+    store_u32(body, level);
+    replica->level_index =
+        replica_propose(replica, REPLICA_ENTRY_LEVEL, bytes_of(body, sizeof(body)));
+}
+
+/* The unapplied log may have a LEVEL entry already, but that may be one of an old release. */
+void replica_propose_floor(struct replica *replica) {
+    if (!replica_has_reached_floor(replica)) propose_level(replica, spoken_by_all(replica));
+}
+
 void replica_tend_level(struct replica *replica) {
     uint32_t level = storages_level(replica->storages);
     if (LIKELY(level >= replica->config.protocol) || !replica->leading) return;
     uint32_t spoken = spoken_by_all(replica);
     if (spoken <= level || replica->level_index > replica->applied_index) return;
-    if (replica_is_handing_over(replica)) return;
-    char body[LEVEL_BODY_SIZE];
-    store_u32(body, spoken);
-    replica->level_index =
-        replica_propose(replica, REPLICA_ENTRY_LEVEL, bytes_of(body, sizeof(body)));
+    if (!replica_is_handing_over(replica)) propose_level(replica, spoken);
 }
 
 static void fail_below(struct replica *replica, uint32_t level) {
@@ -58,18 +65,11 @@ void replica_apply_level(struct replica *replica, struct bytes body) {
         return;
     }
     if (level <= storages_level(replica->storages)) return;
-    uint64_t present_ms = replica_present_ms(replica);
-    bool begins_clock = storages_level(replica->storages) < LEVEL_OF_DATES;
     if (level >= LEVEL_OF_SEARCH_RIGHTS && storages_shards(replica->storages) == NULL &&
         (storages_settings(replica->storages)->enabled_modules & MODULE_SEARCH) != 0)
         storages_keep_search_rights(replica->storages, replica->config.registry,
                                     storages_level(replica->storages));
     storages_raise_level(replica->storages, level);
-    /* From here on no wall clock enters log time. Entries behind this one may have later stamps,
-     * and a leader's clock follows none. */
-    if (!begins_clock || replica->state != REPLICA_RUNNING) return;
-    log_clock_set(&replica->clock, present_ms, replica->now.now_us);
-    log_clock_follow(&replica->clock, raft_last_stamp_ms(replica->raft), replica->now.now_us);
 }
 
 /* --- commands that came with a level -------------------------------------------------------------

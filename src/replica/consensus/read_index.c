@@ -18,12 +18,16 @@ bool replica_surely_leads(const struct replica *replica) {
 }
 
 bool replica_is_current_leader(const struct replica *replica) {
-    return replica_surely_leads(replica) &&
+    return replica_surely_leads(replica) && replica_has_reached_floor(replica) &&
            replica->applied_index == raft_commit_index(replica->raft);
 }
 
+bool replica_reads_locally(const struct replica *replica) {
+    return replica->config.read_mode == REPLICA_READ_LOCAL && replica_has_reached_floor(replica);
+}
+
 bool replica_may_read_at_once(struct replica *replica) {
-    return replica->config.read_mode == REPLICA_READ_LOCAL || replica_is_current_leader(replica);
+    return replica_reads_locally(replica) || replica_is_current_leader(replica);
 }
 
 uint64_t replica_ask_for_index(struct replica *replica) {

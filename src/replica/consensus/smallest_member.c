@@ -35,13 +35,13 @@ void smallest_member_send_capacity(struct replica *replica, uint32_t to) {
     buffer_append_u64(&packet->head, own->capacity);
     buffer_append_u64(&packet->head, own->local_bytes);
     buffer_append_u64(&packet->head, own->arriving_bytes);
-    if (storages_level(replica->storages) >= LEVEL_OF_UNTOUCHED_PAGES)
-        buffer_append_u64(&packet->head, own->untouched_bytes);
+    buffer_append_u64(&packet->head, own->untouched_bytes);
     replica_send(replica, packet, 0);
 }
 
 enum error smallest_member_receive_capacity(struct replica *replica, uint32_t from,
                                             struct bytes body) {
+    /* A node of protocol 24 omits the last field until it has reached the floor. */
     if (body.size != CAPACITY_BODY_SIZE && body.size != CAPACITY_BODY_SIZE + sizeof(uint64_t))
         return ERROR_MALFORMED;
     struct member_memory member = {load_u64(body.data), load_u64(body.data + 8),
@@ -56,14 +56,10 @@ enum error smallest_member_receive_capacity(struct replica *replica, uint32_t fr
     return ERROR_NONE;
 }
 
-/* Sent at once after a large change, and in the format of a new feature level. The regular clock
- * report repeats it. */
+/* Sent at once after a large change. The regular clock report repeats it. */
 static void announce_capacity(struct replica *replica, uint64_t capacity) {
     struct cluster_memory *memory = replica->memory;
-    if (memory->announced_level == storages_level(replica->storages) &&
-        !differs(room_within(replica, memory->announced), room_within(replica, capacity)))
-        return;
-    memory->announced_level = storages_level(replica->storages);
+    if (!differs(room_within(replica, memory->announced), room_within(replica, capacity))) return;
     memory->announced = capacity;
     const struct members *members = raft_members(replica->raft);
     for (uint32_t i = 0; i < members->count; i++)
@@ -178,8 +174,7 @@ static struct memory_limit limit_for_log(const struct replica *replica) {
     struct memory_limit limit = limit_within_free_memory(replica);
     if (limit.growth > replica->memory->growth)
         limit.growth -= (limit.growth - replica->memory->growth) / 3;
-    if (storages_level(replica->storages) >= LEVEL_OF_UNTOUCHED_PAGES)
-        allow_for_untouched(replica, &limit);
+    allow_for_untouched(replica, &limit);
     return limit;
 }
 
@@ -198,8 +193,7 @@ static bool is_outdated(const struct replica *replica, const struct memory_limit
 }
 
 void smallest_member_update_log(struct replica *replica) {
-    if (!replica->leading || storages_level(replica->storages) < LEVEL_OF_MEMORY ||
-        replica->memory->entry_index > replica->applied_index ||
+    if (!replica->leading || replica->memory->entry_index > replica->applied_index ||
         journal_is_full(replica->journal) || replica_is_handing_over(replica))
         return;
     /* The growth has been credited with deleted values that the measurement still includes. */

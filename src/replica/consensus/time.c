@@ -1,8 +1,7 @@
 /* time.c: the log's time and wall time on this node (log_clock.h).
  *
- * From LEVEL_OF_DATES on log time is elapsed time: the leader goes on from where the log was, by
- * its boot clock, and the others follow what it tells. Before, it is the leader's wall clock, held
- * so that it neither falls nor jumps ahead, as the first release has it. */
+ * Log time is elapsed time: the leader continues from the log's last stamp by its boot clock, and
+ * the other nodes follow its reports. */
 #include "src/replica/consensus/consensus_internal.h"
 #include "src/replica/consensus/fullest_member.h"
 #include "src/replica/consensus/smallest_member.h"
@@ -14,34 +13,16 @@ enum {
     CLOCK_BODY_SIZE = 8,
     TOLD_BODY_SIZE = 17,
     EXPIRED_BY_CLOCK = 4096,
-    PAUSE_MS = 20,      /* less than the lease's margin */
-    WALL_LEAD_MS = 500, /* below LEVEL_OF_DATES: what a wall clock may jump ahead at once */
+    PAUSE_MS = 20, /* less than the lease's margin */
 };
 
-/* Why a node wants to learn of each commit at once. Older versions test only for zero. */
+/* Why a node wants to learn of each commit at once. */
 enum { KEEN_TRACKS = 1, KEEN_READS_STREAMS = 2 };
-
-static bool keeps_dates(const struct replica *replica) {
-    return storages_level(replica->storages) >= LEVEL_OF_DATES;
-}
 
 /* --- log time -----------------------------------------------------------------------------------
  */
 
-/* What a wall clock that never jumped would show. */
-static uint64_t expected_ms(const struct replica *replica) {
-    return replica->time.wall_ms + (replica->now.now_us - replica->time.wall_us) / 1000;
-}
-
-/* The wall clock, but never running away from the log's time and the boot clock: a jump ahead is
- * followed at a tenth above their pace, so that one bad clock does not poison the log's stamps. */
-static uint64_t followed_wall_ms(const struct replica *replica) {
-    uint64_t expected = expected_ms(replica), present = replica->now.wall_ms;
-    if (present <= expected + WALL_LEAD_MS) return present;
-    return expected + (expected - replica->time.wall_ms) / 10;
-}
-
-uint64_t replica_peek_present_ms(const struct replica *replica) {
+uint64_t replica_present_ms(const struct replica *replica) {
     /* The core knows the last stamp of its log; what a snapshot has only the state knows. */
     uint64_t logged = (uint64_t)storages_now_ms(replica->storages), present = logged;
     /* A witness does not know log time, so its entry repeats the previous stamp. */
@@ -49,23 +30,11 @@ uint64_t replica_peek_present_ms(const struct replica *replica) {
         return INJECTED(replica->config.planted_witness, WITNESS_PLANTED_WALL_STAMP)
                    ? replica->now.wall_ms
                    : logged;
-    if (!keeps_dates(replica))
-        present = followed_wall_ms(replica);
-    else if (replica->clock.is_known)
+    if (replica->clock.is_known)
         present = log_clock_ms(&replica->clock, replica->now.now_us);
+    else if (logged == 0)
+        present = replica->now.wall_ms; /* A new log begins at its first leader's wall time. */
     return present > logged ? present : logged;
-}
-
-uint64_t replica_present_ms(struct replica *replica) {
-    uint64_t present = replica_peek_present_ms(replica);
-    if (keeps_dates(replica) || replica->config.is_witness) return present;
-    uint64_t expected = expected_ms(replica), wall = replica->now.wall_ms;
-    replica->time.clock_ahead_ms = wall > expected + WALL_LEAD_MS ? wall - expected : 0;
-    if (replica->now.now_us - replica->time.wall_us >= 100 * 1000) {
-        replica->time.wall_ms = followed_wall_ms(replica);
-        replica->time.wall_us = replica->now.now_us;
-    }
-    return present;
 }
 
 /* The clock stands still for a turn; only what is applied meanwhile may lead beyond it. */
@@ -81,7 +50,7 @@ int64_t replica_log_ms(struct replica *replica) {
 int64_t replica_cluster_wall_ms(const struct replica *replica) {
     if (!replica->clock.is_known || replica->state != REPLICA_RUNNING || replica->is_unloaded)
         return (int64_t)replica->now.wall_ms;
-    return (int64_t)replica_peek_present_ms(replica) + storages_offset_ms(replica->storages);
+    return (int64_t)replica_present_ms(replica) + storages_offset_ms(replica->storages);
 }
 
 /* A follower takes the log's time for its reference, lest it lead with a clock that was wrong from
@@ -92,9 +61,6 @@ void replica_follow_stamp(struct replica *replica, uint64_t stamp_ms, bool is_pr
     if (is_present && !replica->clock.is_known)
         log_clock_set(&replica->clock, stamp_ms, replica->now.now_us);
     log_clock_follow(&replica->clock, stamp_ms, replica->now.now_us);
-    if (!is_present && stamp_ms <= expected_ms(replica)) return;
-    replica->time.wall_ms = stamp_ms;
-    replica->time.wall_us = replica->now.now_us;
 }
 
 static void hear_own_clock(struct replica *replica) {
@@ -117,7 +83,6 @@ static uint64_t time_after_all_were_down(struct replica *replica, int64_t offset
 }
 
 void replica_begin_clock(struct replica *replica, int64_t offset_ms) {
-    if (!keeps_dates(replica)) return;
     struct log_clock *clock = &replica->clock;
     uint64_t last_ms = raft_last_stamp_ms(replica->raft);
     uint64_t present_ms = clock->is_known ? log_clock_ms(clock, replica->now.now_us)
@@ -147,7 +112,6 @@ void replica_tell_clock(struct replica *replica, uint32_t to) {
         return;
     }
     roles_send_report(replica, to);
-    if (!keeps_dates(replica)) return;
     struct replica_packet *packet = packet_create(to, false, PACKET_CLOCK);
     buffer_append_u64(&packet->head, replica->clock.is_known ? replica_present_ms(replica) : 0);
     buffer_append_u64(&packet->head, replica->now.wall_ms);
@@ -223,12 +187,10 @@ void replica_tend_clock(struct replica *replica) {
         fullest_member_send_report(replica, members->at[i].id);
         disk_watch_send_report(replica, members->at[i].id);
     }
-    if (replica->leading && keeps_dates(replica)) move_wall_time(replica);
+    if (replica->leading) move_wall_time(replica);
 }
 
 uint64_t replica_clock_deadline_us(const struct replica *replica) {
-    bool tells = keeps_dates(replica) || replica->roles.in_effect != 0;
-    if (!tells) return UINT64_MAX;
     if (has_stream_readers(replica) && replica->now.now_us >= replica->time.keen_until_us) return 0;
     return replica->time.clock_told_us + TELL_US;
 }
@@ -243,7 +205,8 @@ bool replica_read_clock(struct bytes body, int64_t *offset_ms) {
 
 void replica_apply_clock(struct replica *replica, struct bytes body) {
     int64_t offset_ms;
-    if (!replica_read_clock(body, &offset_ms) || !keeps_dates(replica)) {
+    if (!replica_read_clock(body, &offset_ms) ||
+        storages_level(replica->storages) < LEVEL_OF_DATES) {
         replica_fail(replica, "entry %llu of the log contains an invalid time",
                      (unsigned long long)replica->applied_index);
         return;
@@ -254,13 +217,8 @@ void replica_apply_clock(struct replica *replica, struct bytes body) {
 /* --- looking at it ------------------------------------------------------------------------------
  */
 
-uint64_t replica_clock_ahead_ms(const struct replica *replica) {
-    return keeps_dates(replica) ? 0 : replica->time.clock_ahead_ms;
-}
-
 int64_t replica_clock_error_ms(const struct replica *replica) {
-    if (!keeps_dates(replica) || !replica->clock.is_known || replica->config.is_witness) return 0;
-    int64_t wall_ms =
-        (int64_t)replica_peek_present_ms(replica) + storages_offset_ms(replica->storages);
+    if (!replica->clock.is_known || replica->config.is_witness) return 0;
+    int64_t wall_ms = (int64_t)replica_present_ms(replica) + storages_offset_ms(replica->storages);
     return (int64_t)replica->now.wall_ms - wall_ms;
 }

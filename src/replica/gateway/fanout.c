@@ -77,8 +77,7 @@ enum readiness fanout_readiness(struct replica *replica, uint8_t shard) {
     const struct shard_record *record = &state->records[shard];
     if (record->standing == STANDING_LOST || !shard_state_is_listed(state, shard))
         return SHARD_GONE;
-    bool is_old = record->status.is_known && record->status.level < LEVEL_OF_REMOTE_ORIGINS;
-    if (record->is_unreachable || is_old || catalog_is_apart(&state->catalog.head, &record->status))
+    if (record->is_unreachable || catalog_is_apart(&state->catalog.head, &record->status))
         return SHARD_UNUSABLE;
     return heard;
 }

@@ -277,8 +277,6 @@ void route_lose_origin(struct replica *replica, struct route *route, const char 
 /* The same, and its other units are refused with this error. */
 void route_fail(struct replica *replica, struct route *route, const char *reason,
                 const char *refusal);
-/* The error for a command that the shard has not taken in time. */
-const char *route_refusal(const struct replica *replica, const struct route *route);
 bool route_is_unreachable(const struct replica *replica, const struct route *route);
 void routes_tend(struct replica *replica);
 

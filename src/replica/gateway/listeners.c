@@ -42,9 +42,7 @@ static bool is_tapped(const struct shard_state *shards, uint32_t index) {
     if (shards == NULL || index == SHARD_SELF || index >= shards->record_count) return false;
     if (shard_is_forgotten(&shards->records[SHARD_SELF])) return false;
     const struct shard_record *record = &shards->records[index];
-    bool is_old = record->status.is_known && record->status.level < LEVEL_OF_REMOTE_ORIGINS;
-    return !is_old && record->standing != STANDING_LOST &&
-           shard_state_is_listed(shards, (uint8_t)index);
+    return record->standing != STANDING_LOST && shard_state_is_listed(shards, (uint8_t)index);
 }
 
 static void update_wanted(struct replica *replica, uint32_t index) {
@@ -121,7 +119,7 @@ bool listeners_delay(struct replica *replica, const struct session *session,
                      const struct request *request) {
     const struct shard_state *shards = storages_shards(replica->storages);
     if (LIKELY(!may_need_taps(request->command)) || shards == NULL ||
-        !listeners_are_served(replica))
+        !replica_is_in_cluster_mode(replica))
         return false;
     /* Subscribers are accepted while the node loads, but its gateway does not run yet. */
     if (replica->state != REPLICA_RUNNING)

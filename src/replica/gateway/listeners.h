@@ -78,12 +78,6 @@ struct listeners {
     uint64_t invalidated_us;
 };
 
-/* Whether standalone clients use the gateway. */
-static inline bool listeners_are_served(const struct replica *replica) {
-    return replica_is_in_cluster_mode(replica) &&
-           storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS;
-}
-
 /* --- listeners.c ------------------------------------------------------------------------------ */
 
 /* Creates them if necessary. */

@@ -214,7 +214,7 @@ struct verdict ordering_admit(struct replica *replica, struct session *session,
         verdict = gateway_admit(replica, session, request);
     else if (replica_is_in_cluster_mode(replica))
         verdict = check_slots_in_cluster_mode(replica, session, request);
-    if (verdict.kind == VERDICT_REFUSE || !listeners_are_served(replica) ||
+    if (verdict.kind == VERDICT_REFUSE || !replica_is_in_cluster_mode(replica) ||
         replica->state != REPLICA_RUNNING)
         return verdict;
     if (verdict.kind == VERDICT_RUN && has_to_wait(replica, session, request))

@@ -122,8 +122,7 @@ static struct verdict check_order(const struct session *session, const struct co
 }
 
 static bool keeps_ordinary_checks(const struct replica *replica, const struct command *command) {
-    return storages_level(replica->storages) < LEVEL_OF_REMOTE_ORIGINS ||
-           replica->state != REPLICA_RUNNING || replica->is_unloaded ||
+    return replica->state != REPLICA_RUNNING || replica->is_unloaded ||
            ((command->flags & COMMAND_SUBSCRIBES) != 0 &&
             !command_is_sharded_subscription(command));
 }

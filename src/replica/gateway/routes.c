@@ -21,8 +21,6 @@ enum {
 
 static const char unreachable[] = GATEWAY_UNREACHABLE;
 static const char no_disk[] = GATEWAY_NO_DISK;
-static const char too_old[] = "ERR the shard of this key is too old to serve other nodes' clients: "
-                              "upgrade it to 0.20 or later";
 
 static const struct shard_record *record_of(const struct replica *replica,
                                             const struct route *route) {
@@ -340,13 +338,6 @@ static void keep_in_touch(struct replica *replica, struct route *route) {
 
 /* --- time limits ------------------------------------------------------------------------------ */
 
-const char *route_refusal(const struct replica *replica, const struct route *route) {
-    const struct shard_record *record = record_of(replica, route);
-    bool is_old = record != NULL && route->shard != SHARD_SELF && record->status.is_known &&
-                  record->status.level < LEVEL_OF_REMOTE_ORIGINS;
-    return is_old ? too_old : unreachable;
-}
-
 /* A round fails as a whole, when its first unit is old enough. The gateway's own units stay. */
 static void fail_old_units(struct replica *replica, struct unit_queue *queue, size_t *queued_bytes,
                            uint64_t limit_us, const char *error) {
@@ -392,17 +383,17 @@ static void tend_writes(struct replica *replica, struct route *route, bool is_ti
         fail_old_units(replica, &route->writes, &route->write_bytes, 0, no_disk);
     else if (is_timed) /* It also frees the units of clients that have left. */
         fail_old_units(replica, &route->writes, &route->write_bytes,
-                       is_overdue ? limit_us : UINT64_MAX, route_refusal(replica, route));
+                       is_overdue ? limit_us : UINT64_MAX, unreachable);
 }
 
 static void tend_reads(struct replica *replica, struct route *route) {
     uint64_t limit_us = replica->config.unsealed_wait_us;
     if (silence_us(replica, route) >= replica_patience_us(replica, limit_us))
-        fail_old_units(replica, &route->reads, NULL, limit_us, route_refusal(replica, route));
+        fail_old_units(replica, &route->reads, NULL, limit_us, unreachable);
     send_reads(replica, route);
     while (route->read_flights != NULL &&
            replica_is_overdue(replica, route->read_flights->began_us))
-        fail_flight(replica, &route->read_flights, OUTCOME_REFUSED, route_refusal(replica, route));
+        fail_flight(replica, &route->read_flights, OUTCOME_REFUSED, unreachable);
 }
 
 /* The message may have popped elements, and fits once the clients have read theirs or left. */

@@ -202,7 +202,7 @@ static void prepare(struct replica *replica, struct subscription *subscription) 
 
 void sharded_tend(struct replica *replica) {
     struct listeners *listeners = replica->gateway->listeners;
-    bool is_served = listeners_are_served(replica);
+    bool is_served = replica_is_in_cluster_mode(replica);
     for (uint32_t i = 0; i < SHARD_RECORDS_MAX; i++) {
         listeners->shards[i].has_requests = false;
         if (!is_served && listeners->shards[i].channels > 0)
@@ -291,7 +291,7 @@ void sharded_deliver(struct replica *replica, const struct letter *message) {
 
 bool sharded_intercept(struct replica *replica, struct session *session,
                        const struct letter *letter) {
-    if (!listeners_are_served(replica)) return false;
+    if (!replica_is_in_cluster_mode(replica)) return false;
     if (!session_has_planned(session, TOPIC_SHARDED, letter->channel) ||
         find(replica, session->id, letter->channel) != NULL)
         return true; /* The client has unsubscribed, which the log does not have yet. */
@@ -357,8 +357,8 @@ static bool step_subscribe(struct fanout *fanout, struct fanout_step *step) {
         const struct route *route = route_to(replica, missing->shard);
         bool was_refused = missing->due_us > missing->since_us; /* See try_later(). */
         bool has_no_owner = route == NULL || (was_refused && !route_is_unreachable(replica, route));
-        reply_error(step->reply, has_no_owner ? "CLUSTERDOWN Hash slot not served"
-                                              : route_refusal(replica, route));
+        reply_error(step->reply,
+                    has_no_owner ? "CLUSTERDOWN Hash slot not served" : GATEWAY_UNREACHABLE);
         return true;
     }
     for (uint32_t i = 1; i < step->request->count; i++) {

@@ -446,7 +446,6 @@ static bool includes_keyspace(const struct request *info) {
 bool info_applies(struct replica *replica, const struct request *request, bool has_several_slots) {
     (void)has_several_slots;
     return request->command->id == ID_INFO && includes_keyspace(request) &&
-           storages_level(replica->storages) >= LEVEL_OF_DB_FIGURES &&
            shard_state_is_partial(storages_shards(replica->storages));
 }
 

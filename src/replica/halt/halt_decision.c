@@ -178,19 +178,10 @@ struct obstacle {
     uint32_t node;
 };
 
-/* It would stop at a decision. Of an unreachable member that is not known. */
-static bool is_older(const struct replica *replica, uint32_t id) {
-    bool is_limited = replica->config.protocol < LEVEL_OF_SKIPS;
-    if (id == replica->config.raft.id) return is_limited && raft_members(replica->raft)->count > 1;
-    return !is_limited && replica->link_up[id] && replica->speaks[id] != 0 &&
-           replica->speaks[id] < LEVEL_OF_SKIPS;
-}
-
 static enum halt_wait judge_member(const struct replica *replica, const struct member *member) {
     const struct halt *halt = &replica->halt;
     uint64_t index = halt->position.index;
     struct halt_report report = report_of(replica, member);
-    if (is_older(replica, member->id)) return HALT_MEMBER_IS_OLDER;
     if (!is_fresh(replica, &report))
         return INJECTED(replica->config.planted, REPLICA_PLANTED_SKIP_BY_MAJORITY)
                    ? HALT_WAITS_FOR_DECISION
@@ -338,9 +329,6 @@ static uint32_t find_unreported_member(const struct replica *replica) {
 static enum raft_refusal judge_request(const struct replica *replica, enum skip_kind kind,
                                        uint32_t *node) {
     if (replica_is_handing_over(replica)) return RAFT_REFUSED_HANDING_OVER;
-    for (*node = 1; *node <= RAFT_NODES_MAX; ++*node)
-        if (members_find(raft_members(replica->raft), *node) != NULL && is_older(replica, *node))
-            return RAFT_REFUSED_OLDER_NODE;
     if (kind == SKIP_RETRY) return RAFT_REFUSED_NONE;
     struct halt_status status = replica_halt_status(replica);
     *node = status.node;
@@ -351,7 +339,6 @@ static enum raft_refusal judge_request(const struct replica *replica, enum skip_
         return RAFT_REFUSED_APPLIED;
     case HALT_WAITS_FOR_PROMISE:
     case HALT_WAITS_FOR_MEMBER:
-    case HALT_MEMBER_IS_OLDER: /* one that was removed */
     case HALT_MEMBER_IS_UNSURE:
         if (kind != SKIP_FORCED) return RAFT_REFUSED_MAY_BE_APPLIED;
         *node = find_unreported_member(replica);

@@ -19,7 +19,7 @@ enum remote_request_flag {
     REQUEST_WANTS_ORIGIN = 1 << 0,
     REQUEST_RETRIES = 1 << 1, /* some commands were returned for lack of memory */
 };
-/* The other bits have the gateway's gateway_room_class(). Older versions send 0 and ignore it. */
+/* The other bits have the gateway's gateway_room_class(). */
 enum { REQUEST_ROOM_SHIFT = 2 };
 
 struct remote_request {
@@ -45,7 +45,7 @@ enum remote_status_flag {
     STATUS_CURRENT = 1 << 3, /* `through` covers all that was committed before `echo_us` */
     STATUS_STALLED = 1 << 4, /* no batch can be committed, because disks hang */
     /* A large message has just found no memory. A batch that is sent again in reply may have a
-     * RECORD_RETURNED without an argument in place of a unit. Older gateways ignore this. */
+     * RECORD_RETURNED without an argument in place of a unit. */
     STATUS_NO_ROOM = 1 << 5,
 };
 
@@ -106,7 +106,7 @@ enum return_reason {
     RETURN_NO_OWNER,  /* the slot is vacant, or the gateway knows no owner */
     RETURN_NO_SCRIPT, /* for an EVALSHA; see RECORD_SCRIPTS_SOUGHT */
     RETURN_TOO_LARGE, /* for the memory of some member */
-    RETURN_NO_ROOM,   /* for its reply, there or on the gateway; from LEVEL_OF_GATEWAY_ROOM on */
+    RETURN_NO_ROOM,   /* for its reply, there or on the gateway */
     RETURN_REASONS,
 };
 

@@ -115,8 +115,7 @@ static bool grow_reply(struct reply *reply, size_t more) {
 /* Whether replies that are on their way may hold the memory that this one lacks. */
 static bool may_fit_soon(const struct replica *replica) {
     uint64_t sent_us = replica->remote->large_sent_us;
-    return replica->free_memory.has_new_gateways && sent_us != 0 &&
-           !replica_has_waited(replica, sent_us, REMOTE_READING_US);
+    return sent_us != 0 && !replica_has_waited(replica, sent_us, REMOTE_READING_US);
 }
 
 /* Writes nothing if the unit has to be returned. */

@@ -181,7 +181,6 @@ bool remote_receive_request(struct replica *replica, const struct remote_peer *f
                             struct bytes message) {
     struct remote_request request;
     if (!remote_request_read(message, &request)) return false;
-    if (storages_level(replica->storages) < LEVEL_OF_REMOTE_ORIGINS) return true;
     if (!shards_are_led(replica)) {
         redirect(replica, from, request.nonce);
         return true;

@@ -308,7 +308,7 @@ static uint64_t unapplied_bytes(const struct replica *replica) {
  * a large answer does not fit, and its gateway sends the command again. */
 uint8_t results_waiter_class(const struct replica *replica, size_t batch_bytes) {
     uint8_t class = replica->free_memory.waiter_class;
-    if (class == 0 || !replica->free_memory.has_new_gateways) return class;
+    if (class == 0) return class;
     uint64_t bytes = most_owed(replica);
     if (batch_bytes > ALLOWANCE_MINIMUM_BYTES) bytes += 2 * unapplied_bytes(replica);
     return outdates_room(bytes, class) ? gateway_room_class(0) : class;

@@ -46,8 +46,7 @@ struct query_grant search_begin_query(struct search_host *host) {
     struct running_read *read = &search->read;
     search_mark_query(search);
     const struct replica *replica = search->replica;
-    if (replica->config.search.note_progress != NULL &&
-        storages_level(replica->storages) >= LEVEL_OF_LONG_QUERIES)
+    if (replica->config.search.note_progress != NULL)
         search->long_query_us = replica->now.now_us + (uint64_t)QUERY_SHORT_MS * 1000;
     struct query_grant grant = {
         .limit_us = search->spent_us < ITERATION_MAX_US ? ITERATION_MAX_US - search->spent_us : 0,

@@ -14,9 +14,7 @@
 /* The default user may need no password by now. */
 static struct verdict confirm_no_login(struct replica *replica, struct session *session,
                                        struct verdict refusal) {
-    bool may_be_stale = storages_level(replica->storages) >= LEVEL_OF_USERS &&
-                        session_is_outdated(replica, session);
-    return may_be_stale ? verdict_wait(REASON_STALE_STATE) : refusal;
+    return session_is_outdated(replica, session) ? verdict_wait(REASON_STALE_STATE) : refusal;
 }
 
 /* As in Redis, memory that earlier commands have freed on any node is available. So their
@@ -80,14 +78,11 @@ uint8_t replica_restrictions(const struct replica *replica) {
     return replica->restrictions | (lacks_replicas(replica) ? RESTRICT_WRITES : 0);
 }
 
-/* Older members do not report a failover, which ends the refusal of writes. */
 uint8_t replica_promotion_restrictions(const struct replica *replica) {
     if (replica->leading || replica->raft == NULL || raft_members(replica->raft)->count == 1 ||
         source_is_followed(storages_source(replica->storages)))
         return 0;
-    return storages_level(replica->storages) < LEVEL_OF_FAILOVER_ENDS
-               ? RESTRICT_FLUSHES
-               : RESTRICT_FLUSHES | RESTRICT_PROMOTED;
+    return RESTRICT_FLUSHES | RESTRICT_PROMOTED;
 }
 
 uint8_t request_restrictions(const struct replica *replica, const struct request *request) {
@@ -99,14 +94,6 @@ uint8_t request_restrictions(const struct replica *replica, const struct request
     return promotes ? replica_promotion_restrictions(replica) : 0;
 }
 
-/* Whether every log that the client's scripts may reach can hold restrictions. */
-static bool can_log_restrictions(const struct replica *replica, const struct session *session) {
-    const struct shard_state *shards =
-        session->is_standalone ? storages_shards(replica->storages) : NULL;
-    return storages_level(replica->storages) >= LEVEL_OF_RESTRICTIONS &&
-           !shard_state_has_older(shards, LEVEL_OF_RESTRICTIONS);
-}
-
 /* The server's own commands, such as evictions, are not restricted. */
 static uint8_t restrictions_of(const struct replica *replica, const struct session *session) {
     if (!session_may_be_restricted(replica, session) || session->owner == NULL) return 0;
@@ -114,8 +101,7 @@ static uint8_t restrictions_of(const struct replica *replica, const struct sessi
 }
 
 uint8_t script_restrictions(const struct replica *replica, const struct session *session) {
-    uint8_t restrictions = restrictions_to_record(restrictions_of(replica, session));
-    return restrictions != 0 && can_log_restrictions(replica, session) ? restrictions : 0;
+    return restrictions_to_record(restrictions_of(replica, session));
 }
 
 /* Names this node's own address, because another member's could lift that member's refusal too. */
@@ -130,8 +116,7 @@ static const char *name_own_address(struct replica *replica, const char *general
     return replica->refusal_text;
 }
 
-/* As in Redis, a script without flags may start. But if its record cannot carry the restriction,
- * nothing would stop its writes. */
+/* As in Redis, a script without flags may start. Its record carries the restriction. */
 struct verdict check_restricted_command(struct replica *replica, struct session *session,
                                         const struct command *command, struct bytes first) {
     uint8_t restrictions = restrictions_of(replica, session);
@@ -142,12 +127,9 @@ struct verdict check_restricted_command(struct replica *replica, struct session 
         return verdict_wait(REASON_STALE_STATE);
     const char *text = restriction_refusal(restrictions, command);
     const char *write_refusal = restriction_write_refusal(restrictions);
-    if (write_refusal != NULL && command->declares_writes != NULL) {
-        bool writes = can_log_restrictions(replica, session)
-                          ? command->declares_writes(replica->storages, first)
-                          : !command->only_reads(replica->storages, first);
-        if (writes) text = write_refusal;
-    }
+    if (write_refusal != NULL && command->declares_writes != NULL &&
+        command->declares_writes(replica->storages, first))
+        text = write_refusal;
     return text == NULL ? verdict_run()
                         : verdict_refuse(REASON_NOT_ALLOWED, name_own_address(replica, text));
 }

@@ -11,8 +11,7 @@
 static bool may_refuse(struct replica *replica, const struct session *session,
                        const struct command *command) {
     bool log_decides = replica->config.read_mode == REPLICA_READ_LOCAL &&
-                       command->place == COMMAND_LOG && !session->in_multi &&
-                       storages_level(replica->storages) >= module_level(command->module);
+                       command->place == COMMAND_LOG && !session->in_multi;
     return !log_decides && session_is_current(replica, session);
 }
 
@@ -22,16 +21,17 @@ struct verdict check_module(struct replica *replica, struct session *session,
     if (!command_is_disabled(replica->storages, command) || replica->state != REPLICA_RUNNING)
         return verdict_run();
     if (session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
-    bool has_level = storages_level(replica->storages) >= module_level(command->module);
-    if (may_refuse(replica, session, command) || (!has_level && !replica_level_may_rise(replica)))
-        return verdict_refuse(
-            REASON_FEATURE_LEVEL,
-            command_disabled_error(replica->storages, command, replica->refusal_text));
-    if (has_level) return verdict_run(); /* It is checked again where it runs. */
-    if (!replica_is_overdue(replica, session->last_active_us))
-        return verdict_wait(REASON_STALE_STATE);
-    return verdict_refuse(REASON_UNAVAILABLE, "CLUSTERDOWN no leader has confirmed whether this "
-                                              "command's module is on: not executed");
+    /* The state of a new cluster has no modules until a leader has logged its settings. */
+    if (UNLIKELY(!replica_has_reached_floor(replica)))
+        return replica_is_overdue(replica, session->last_active_us)
+                   ? verdict_refuse(REASON_UNAVAILABLE,
+                                    "CLUSTERDOWN no leader has confirmed whether this "
+                                    "command's module is on: not executed")
+                   : verdict_wait(REASON_STALE_STATE);
+    /* If it runs, it is checked again there. */
+    if (!may_refuse(replica, session, command)) return verdict_run();
+    return verdict_refuse(REASON_FEATURE_LEVEL, command_disabled_error(replica->storages, command,
+                                                                       replica->refusal_text));
 }
 
 struct verdict prefer_unknown_command(struct replica *replica, struct session *session,

@@ -145,7 +145,7 @@ static bool run_stored(struct replica *replica, struct session *session,
 static bool run_read(struct replica *replica, struct session *session, const struct pending *read,
                      bool is_before_write) {
     bool is_in_apply = is_before_write || read->attached;
-    if (!is_in_apply && replica->config.read_mode != REPLICA_READ_LOCAL &&
+    if (!is_in_apply && !replica_reads_locally(replica) &&
         read->context > replica->reads.ready_context)
         return false;
     if (UNLIKELY(session->queries.is_deferred) && !is_before_write) return false;

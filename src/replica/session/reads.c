@@ -7,6 +7,8 @@ enum {
 };
 
 bool replica_drain_reads(struct replica *replica) {
+    /* An index may be that of the leader's no-op, which precedes its LEVEL entry. */
+    if (UNLIKELY(!replica_has_reached_floor(replica))) return false;
     uint64_t ready = replica->reads.ready_context;
     uint32_t kept = 0;
     for (uint32_t i = 0; i < replica->reads.granted_count; i++) {
@@ -43,7 +45,7 @@ uint64_t replica_oldest_read_us(const struct replica *replica) {
 
 bool replica_has_read_index(const struct replica *replica, const struct pending *read) {
     return read->attached || read->context <= replica->reads.ready_context ||
-           replica->config.read_mode == REPLICA_READ_LOCAL;
+           replica_reads_locally(replica);
 }
 
 /* Such a read waits for this node, not for a leader. Its time is renewed when it continues

@@ -98,7 +98,8 @@ static bool goes_by_users(const struct request *request) {
     return false;
 }
 
-/* False: the node has to catch up first. A witness has its own users from the start. */
+/* False: the node has to catch up first. A witness has its own users from the start. Without a
+ * leader, a new or very old directory stays below LEVEL_OF_USERS, and its state has no users. */
 static bool find_user(struct replica *replica, struct session *session) {
     bool users_are_known =
         replica->config.is_witness ||

@@ -27,8 +27,7 @@ bool run_refuses_module(const struct replica *replica, const struct command *com
  * unwatched on the key's shard. */
 static bool refuses_standalone(struct replica *replica, struct session *session,
                                const struct request *request, struct reply *reply) {
-    if (request->command->id == ID_WATCH && storages_shards(replica->storages) != NULL &&
-        storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS) {
+    if (request->command->id == ID_WATCH && storages_shards(replica->storages) != NULL) {
         session->watch_is_hit = true;
         return false;
     }

@@ -537,7 +537,6 @@ static inline uint8_t record_restrictions(const struct replica *replica,
     return script_restrictions(replica, session);
 }
 
-/* Key usage is not replicated state, so an older member merely counts the write as a use. */
 static inline uint8_t request_touch_flag(const struct request *request) {
     return UNLIKELY(request->no_touch) ? RECORD_NO_TOUCH : 0;
 }

@@ -36,7 +36,7 @@ static struct shard_addressing addressing_of(const struct replica *replica,
 
 static const char *redirection(struct replica *replica, const struct session *session,
                                uint16_t slot) {
-    /* The gateway takes other shards' keys, except for a few commands and at older levels. */
+    /* The gateway takes other shards' keys, except for a few commands. */
     if (session != NULL && session->is_standalone)
         return "CLUSTERDOWN this node cannot run this command on another shard's key: not executed";
     return slot_redirection(storages_shards(replica->storages), slot,

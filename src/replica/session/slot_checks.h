@@ -42,9 +42,7 @@ static inline struct verdict check_slots(struct replica *replica, struct session
 /* A standalone client may send MSET and the like (split_commands.h) with keys of several slots. One
  * that takes the ordinary path, because cluster mode is off, must still run if the mode is turned
  * on before its apply. SCAN, FLUSHALL and the like must not run if the group has met another one by
- * then. Returns RECORD_MAY_SPAN_SLOTS for the records of both kinds. It does so at any feature
- * level, because a node that has just started may not know the cluster's yet: see
- * replica_seal_batch(). */
+ * then. Returns RECORD_MAY_SPAN_SLOTS for the records of both kinds. */
 uint8_t standalone_span_flag(const struct request *request);
 
 /* The functions below require cluster mode. */

@@ -20,8 +20,7 @@ static bool may_speculate(const struct replica *replica, struct session *session
            reply_queue_last(&session->queue)->kind == PENDING_WRITE &&
            session->last_command != NULL && session->last_command->blocks_on != 0 &&
            session->ending == SESSION_STAYS && session->arrival == NULL && session->tracking == 0 &&
-           session->reply_mode == SESSION_REPLY_ON && !has_reply_limit(replica) &&
-           storages_level(replica->storages) >= LEVEL_OF_SPECULATION;
+           session->reply_mode == SESSION_REPLY_ON && !has_reply_limit(replica);
 }
 
 /* Such a command is one record, and changes nothing in its session. CLIENT PAUSE holds all of them,

@@ -192,9 +192,7 @@ static uint64_t peak_of_take(struct replica *replica, uint8_t shard) {
 /* The slots are down until TAKE, so it may use the memory up to the state `exhausted`. */
 bool admission_limit_take(struct replica *replica, uint8_t shard, uint64_t *intake_max) {
     uint64_t peak = peak_of_take(replica, shard);
-    if (peak == 0 || storages_level(replica->storages) < LEVEL_OF_MEMORY_GATE ||
-        replica_fullest_member(replica)->node == 0)
-        return false;
+    if (peak == 0 || replica_fullest_member(replica)->node == 0) return false;
     struct memory_gate gate = fullest_member_gate(replica);
     *intake_max = gate.intake + (uint64_t)gate.exhausted_room - peak / 3 * 2;
     return true;

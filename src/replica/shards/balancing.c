@@ -147,7 +147,6 @@ static void plan(struct replica *replica, struct balance_goal *goal) {
 
 void balancing_tend(struct replica *replica) {
     const struct shard_state *state = storages_shards(replica->storages);
-    if (storages_level(replica->storages) < LEVEL_OF_BALANCING) return;
     struct balance_goal goal = {0};
     if (shard_state_is_listed(state, SHARD_SELF))
         (void)goal_read(buffer_bytes(&state->catalog.head.goal), &goal);

@@ -56,8 +56,7 @@ static bool log_action(struct replica *replica, struct bytes action, const struc
 /* --- beginning to share ----------------------------------------------------------------------- */
 
 bool replica_may_share_catalog(struct replica *replica) {
-    return storages_level(replica->storages) >= LEVEL_OF_CATALOG &&
-           group_node_access(replica) == group_anonymous_access(replica, false);
+    return group_node_access(replica) == group_anonymous_access(replica, false);
 }
 
 /* Parsing all users is too slow for each report. */
@@ -109,7 +108,7 @@ static void tend_invitations(struct replica *replica) {
     struct catalog_leading *leading = &replica->shard_links->catalog;
     for (uint32_t i = 1; i < state->record_count; i++) {
         const struct shard_status *status = &shards_link(replica, (uint8_t)i)->status;
-        if (leading->share_index > replica->applied_index || status->level < LEVEL_OF_CATALOG ||
+        if (leading->share_index > replica->applied_index || !status->is_known ||
             catalog_version_is_set(status->catalog) || state->records[i].standing == STANDING_LOST)
             continue;
         uint64_t invitation = catalog_invitation(state, (uint8_t)i);
@@ -245,15 +244,13 @@ static bool may_have_copy(struct replica *replica, uint8_t shard,
     if (catalog_version_is_set(status->catalog_content) ||
         catalog_invitation(state, shard) == catalog_invitation_for(status))
         return true;
-    return (storages_level(replica->storages) < LEVEL_OF_INVITATIONS ||
-            shard == state->owners[0]) &&
-           may_adopt(replica, status);
+    return shard == state->owners[0] && may_adopt(replica, status);
 }
 
 static bool receive_fetch(struct replica *replica, const struct shard_envelope *envelope) {
     const struct shard_state *state = storages_shards(replica->storages);
     struct wire wire = {.rest = envelope->body};
-    struct shard_status asker = {.is_known = true, .level = LEVEL_OF_CATALOG};
+    struct shard_status asker = {.is_known = true, .level = LEVEL_FLOOR};
     asker.catalog_content = catalog_version_take(&wire);
     asker.catalog_hash = wire_u64(&wire);
     if (wire.is_malformed || !shard_state_shares_catalog(state)) return !wire.is_malformed;
@@ -284,8 +281,7 @@ static bool receive_copy(struct replica *replica, const struct shard_envelope *e
 
 static bool is_active(const struct replica *replica) {
     const struct shard_state *state = storages_shards(replica->storages);
-    return storages_level(replica->storages) >= LEVEL_OF_CATALOG &&
-           !shard_state_uses_former_id(state) && shard_state_is_listed(state, SHARD_SELF);
+    return !shard_state_uses_former_id(state) && shard_state_is_listed(state, SHARD_SELF);
 }
 
 void catalog_tend(struct replica *replica) {
@@ -293,8 +289,7 @@ void catalog_tend(struct replica *replica) {
     if (!is_active(replica)) return;
     if (shard_state_is_home(state) && !shard_state_shares_catalog(state))
         share_if_all_are_equal(replica);
-    else if (shard_state_is_home(state) &&
-             storages_level(replica->storages) >= LEVEL_OF_INVITATIONS)
+    else if (shard_state_is_home(state))
         tend_invitations(replica);
     fetch(replica);
     send_requests(replica);

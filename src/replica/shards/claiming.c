@@ -82,9 +82,7 @@ bool claiming_receive(struct replica *replica, const struct shard_envelope *enve
     bool slots[SLOT_COUNT] = {false};
     slot_mask_take(&wire, slots);
     if (!wire_is_complete(&wire)) return false;
-    if (storages_level(replica->storages) < LEVEL_OF_CLAIMS ||
-        !claims_can_grant(replica->storages, envelope->sender, slots))
-        return true;
+    if (!claims_can_grant(replica->storages, envelope->sender, slots)) return true;
     struct shard_link *link = shards_link(replica, envelope->sender);
     if (link->grant_index > replica->applied_index) return true;
     struct buffer entry = {0};

@@ -47,7 +47,6 @@ struct shard_view {
     bool has_other_map; /* it lists other shards than this one does */
     /* Of its leader. */
     uint64_t led_us; /* 0: no leader has answered */
-    uint32_t level;
     bool is_full;
     uint32_t node_count;
     struct node_view nodes[SHARD_MEMBERS_MAX];
@@ -216,15 +215,6 @@ static bool makes_progress(const struct replica *replica, const struct node_view
            now_us - node->progress_us < replica->config.shards.job_timeout_us;
 }
 
-/* An older release does not answer. */
-static bool is_older(const struct replica *replica, uint32_t part) {
-    const struct shard_view *view = &coordinator_of(replica)->views[part];
-    const struct shard_record *record = record_of(replica, part);
-    if (view->led_us != 0) return view->level < LEVEL_OF_CUTS;
-    return record != NULL && record->status.is_known && record->status.level < LEVEL_OF_CUTS &&
-           stage_age_us(replica) >= hold_us(replica);
-}
-
 static enum outlook outlook_of_copies(struct replica *replica, uint32_t part) {
     const struct shard_view *view = &coordinator_of(replica)->views[part];
     bool is_busy = false;
@@ -244,10 +234,6 @@ static enum outlook outlook_of_copies(struct replica *replica, uint32_t part) {
 static enum outlook outlook_of(struct replica *replica, uint32_t part) {
     const struct shard_view *view = &coordinator_of(replica)->views[part];
     const struct shard_record *record = record_of(replica, part);
-    if (is_older(replica, part)) {
-        blame(replica, part, "is below feature level %d: upgrade all its nodes", LEVEL_OF_CUTS);
-        return OUTLOOK_HOPELESS;
-    }
     if (record != NULL && record->standing == STANDING_LOST)
         blame(replica, part, "is lost, and its slots have not been taken over yet");
     else if (!is_fresh(replica, view->led_us))
@@ -447,7 +433,6 @@ static void note_node(struct replica *replica, struct shard_view *view,
 static void note_leader(struct replica *replica, struct shard_view *view,
                         const struct cut_answer *answer) {
     view->led_us = replica->now.now_us;
-    view->level = answer->level;
     view->is_full = answer->is_full;
     view->setback = answer->phase >= CUT_PREVENTED ? answer->phase : 0;
 }

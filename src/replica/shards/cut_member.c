@@ -88,7 +88,7 @@ static void propose(struct replica *replica, const struct cut_entry *entry) {
 }
 
 static void log_request(struct replica *replica, const struct cut_entry *request) {
-    if (!shards_are_led(replica) || storages_level(replica->storages) < LEVEL_OF_CUTS) return;
+    if (!shards_are_led(replica)) return;
     const struct cut_state *state = storages_cuts(replica->storages);
     bool is_late_mark = INJECTED(replica->config.shards.planted, SHARD_PLANTED_MARK_AFTER_HOLD) &&
                         request->action == CUT_MARK && request->id.number > state->mark.id.number;
@@ -97,13 +97,7 @@ static void log_request(struct replica *replica, const struct cut_entry *request
 
 /* --- TAKE ------------------------------------------------------------------------------------- */
 
-void cuts_append_mark(struct replica *replica, uint8_t target, struct buffer *message) {
-    const struct shard_status *heard = &shards_link(replica, target)->status;
-    const struct shard_status *logged = &storages_shards(replica->storages)->records[target].status;
-    if ((heard->is_known ? heard : logged)->level >= LEVEL_OF_CUTS)
-        cut_id_put(storages_cuts(replica->storages)->mark.id, message);
-}
-
+/* A source of protocol 24 omits its mark until it knows the target's status. */
 struct cut_id cuts_read_mark(struct wire *wire) {
     return wire->rest.size == 0 ? (struct cut_id){.number = UINT64_MAX} : cut_id_take(wire);
 }

@@ -28,7 +28,7 @@ struct cut_answer {
     struct cut_id id; /* of the request */
     char node[SHARD_UUID_SIZE];
     bool leads, is_full;
-    uint32_t level;
+    uint32_t level;       /* read only by a coordinator of protocol 24 */
     uint64_t number;      /* cut_state.number */
     uint64_t shards_hash; /* cuts_hash_shards() */
     uint8_t phase;        /* enum cut_phase */

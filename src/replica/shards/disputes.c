@@ -8,10 +8,6 @@
 
 enum { REPORTS_PER_CHALLENGE = 5 };
 
-static bool has_level(const struct replica *replica) {
-    return storages_level(replica->storages) >= LEVEL_OF_SHARD_STATUS;
-}
-
 static void propose(struct replica *replica, enum shard_entry_kind kind, struct bytes rest) {
     struct shard_link *own = shards_link(replica, SHARD_SELF);
     if (own->dispute_index > replica->applied_index) return;
@@ -39,7 +35,7 @@ static void challenge(struct replica *replica, const struct shard_record *lost) 
 
 void disputes_tend(struct replica *replica) {
     const struct shard_state *state = storages_shards(replica->storages);
-    if (!has_level(replica) || shard_state_uses_former_id(state)) return;
+    if (shard_state_uses_former_id(state)) return;
     if (shards_may_adopt(state)) propose(replica, SHARD_ENTRY_ADOPT, BYTES(""));
     struct shard_link *own = shards_link(replica, SHARD_SELF);
     if (replica->now.now_us < own->challenge_due_us || !shards_have_taken_over(state)) return;
@@ -59,7 +55,6 @@ bool disputes_receive(struct replica *replica, const struct shard_envelope *enve
     if (wire.is_malformed || !shard_report_read(wire.rest, &rival) ||
         !shard_id_equal(&rival.sender, &envelope->from))
         return false;
-    if (!has_level(replica)) return true;
     enum dispute_verdict verdict = shard_dispute_judge(storages_shards(replica->storages), &rival);
     if (verdict == DISPUTE_LOST) propose(replica, SHARD_ENTRY_YIELD, wire.rest);
     if (verdict == DISPUTE_WON && asks)

@@ -47,7 +47,7 @@ static void propose_with_obstacle(struct replica *replica, enum shard_entry_kind
 static void propose_give(struct replica *replica, uint64_t number) {
     struct buffer rest = {0};
     buffer_append_u64(&rest, export_of(replica)->changes);
-    shards_append_portion(replica, &rest);
+    buffer_append_u32(&rest, replica->config.shards.portion_bytes);
     propose(replica, SHARD_ENTRY_GIVE, number, buffer_bytes(&rest));
     buffer_clear(&rest);
 }
@@ -112,7 +112,7 @@ static void tend_given(struct replica *replica, const struct shard_step *step) {
                               shards_send(replica, step->target, MESSAGE_PIECE));
         struct buffer *message = shards_send(replica, step->target, MESSAGE_TAKE);
         shard_take_write(&take, message);
-        cuts_append_mark(replica, step->target, message);
+        cut_id_put(storages_cuts(replica->storages)->mark.id, message);
         export->is_taken = INJECTED(replica->config.shards.planted, SHARD_PLANTED_DONE_EARLY);
     }
     if (export->is_taken) propose(replica, SHARD_ENTRY_DONE, step->number, BYTES(""));
@@ -183,9 +183,7 @@ static bool advance_copy(struct replica *replica, const struct shard_step *step)
 static enum shard_message_kind piece_kind(struct replica *replica, const struct shard_step *step) {
     struct shard_state *state = storages_shards(replica->storages);
     const struct shard_job *job = shards_find_job(state, step->job);
-    bool is_supported = storages_level(replica->storages) >= LEVEL_OF_EVICT_OPTION &&
-                        target_has_level(replica, step, LEVEL_OF_EVICT_OPTION);
-    return is_supported && job != NULL && !job->may_evict ? MESSAGE_SPARE_PIECE : MESSAGE_PIECE;
+    return job != NULL && !job->may_evict ? MESSAGE_SPARE_PIECE : MESSAGE_PIECE;
 }
 
 static void send_pieces(struct replica *replica, const struct shard_step *step) {

@@ -32,7 +32,7 @@ enum anonymous_access group_anonymous_access(struct replica *replica, bool defau
 enum anonymous_access group_node_access(struct replica *replica);
 
 void group_summary_write(struct replica *replica, struct buffer *out);
-/* False if `bytes` has none, as in a message of release 0.12. Bytes that follow are ignored. */
+/* False if `bytes` is too short. Bytes that follow are ignored. */
 bool group_summary_read(struct bytes bytes, struct group_summary *summary) MUST_USE;
 
 /* The parts in which this group differs from `other`. */

@@ -3,8 +3,7 @@
  *
  * MESSAGE_PIECE is a struct shard_piece. One of step 0 is a probe: it asks whether the target would
  * take a step. MESSAGE_SPARE_PIECE is the same, but its step is refused if keys would be evicted.
- * MESSAGE_TAKE is a struct shard_take, and for a target at LEVEL_OF_CUTS, the source's last mark.
- */
+ * MESSAGE_TAKE is a struct shard_take and the source's last mark. */
 #include "src/replica/shards/shards_internal.h"
 
 static const struct import_finding go_on = {IMPORT_GO_ON, ""};
@@ -177,7 +176,7 @@ static void tend_take(struct replica *replica, uint8_t shard) {
     link->taken_size = import->taken_size;
     struct buffer entry = begin_entry(SHARD_ENTRY_TAKE, link);
     shard_take_write(&link->take, &entry);
-    shards_append_portion(replica, &entry);
+    buffer_append_u32(&entry, replica->config.shards.portion_bytes);
     uint64_t intake_max;
     if (admission_limit_take(replica, shard, &intake_max)) buffer_append_u64(&entry, intake_max);
     propose(replica, link, &entry);

@@ -193,8 +193,7 @@ static const char *form_cluster(struct replica *replica, struct buffer *argument
 
 const char *replica_join_poll(struct replica *replica, const struct shard_address *addresses,
                               uint32_t count, struct buffer *argument) {
-    if (!shard_state_is_joining(storages_shards(replica->storages)) || !shards_are_led(replica) ||
-        storages_level(replica->storages) < LEVEL_OF_CLAIMS)
+    if (!shard_state_is_joining(storages_shards(replica->storages)) || !shards_are_led(replica))
         return NULL;
     shards_note_term(replica);
     struct shard_claiming *claiming = claiming_of(replica);

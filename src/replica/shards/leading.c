@@ -49,7 +49,8 @@ void shards_clear(struct replica *replica) {
 bool shards_are_led(const struct replica *replica) {
     return replica->leading && replica->applied_term == raft_term(replica->raft) &&
            replica->state == REPLICA_RUNNING && !replica->stopping && !replica->is_unloaded &&
-           !replica_is_halted(replica) && !replica_is_handing_over(replica);
+           !replica_is_halted(replica) && !replica_is_handing_over(replica) &&
+           replica_has_reached_floor(replica);
 }
 
 /* Other shards act on these entries, so even a single node with `raft-fsync no` must not lose
@@ -78,11 +79,6 @@ uint64_t shards_propose_buffer(struct replica *replica, struct buffer *entry) {
     }
     buffer_clear(entry);
     return index;
-}
-
-void shards_append_portion(const struct replica *replica, struct buffer *entry) {
-    if (storages_level(replica->storages) >= LEVEL_OF_PORTIONS)
-        buffer_append_u32(entry, replica->config.shards.portion_bytes);
 }
 
 void shards_apply_entry(struct replica *replica, const struct entry_header *header,
@@ -162,8 +158,7 @@ static void end_subscribers_if_lost(struct replica *replica, const struct shard_
 static void adopt_listeners(struct replica *replica, const struct shard_state *state) {
     struct shard_links *links = replica->shard_links;
     bool had_gateways = links->had_gateways;
-    links->had_gateways =
-        state != NULL && storages_level(replica->storages) >= LEVEL_OF_REMOTE_ORIGINS;
+    links->had_gateways = state != NULL;
     if (links->had_gateways && !had_gateways) replica->callbacks->gateway->adopt_listeners(replica);
 }
 

@@ -5,11 +5,11 @@
  * that has. Two groups that meet each other at the same time may both be refused.
  *
  * Messages and keys flow to a group from the moment that it joins, so it must not be more open to
- * clients without a password than the cluster is. Release 0.12 neither sends a summary nor checks
- * one. The other side then assumes the worst.
+ * clients without a password than the cluster is.
  *
- * The answer repeats the request's nonce, so a late answer to an earlier MEET is ignored. Releases
- * before 0.19 neither send nor repeat one: see answers_this_meeting(). */
+ * MESSAGE_MEET has a flag that the sender may join (1), its summary, a nonce (8) and its feature
+ * level (4), which only protocol 24 reads. The answer repeats the nonce, so a late answer to an
+ * earlier MEET is ignored. */
 #include "src/replica/shards/group_summary.h"
 #include "src/replica/shards/shards_internal.h"
 #include "storages/core/structures/settings.h"
@@ -21,9 +21,10 @@ bool meeting_read_nonce(struct shard_envelope *envelope) {
     struct wire wire = {.rest = envelope->body};
     if (envelope->kind == MESSAGE_MEET) {
         (void)wire_take(&wire, 1 + GROUP_SUMMARY_SIZE);
-        uint64_t nonce = wire_u64(&wire);
-        envelope->nonce = wire.is_malformed ? 0 : nonce;
-    } else if (envelope->kind == MESSAGE_MEET_ANSWER) {
+        envelope->nonce = wire_u64(&wire);
+        return !wire.is_malformed && envelope->nonce != 0;
+    }
+    if (envelope->kind == MESSAGE_MEET_ANSWER) {
         envelope->nonce = wire_u64(&wire);
         envelope->kind = wire_u8(&wire);
         envelope->body = wire.rest;
@@ -48,15 +49,8 @@ static void found(struct replica *replica) {
     meeting->found_index = shards_propose_buffer(replica, &entry);
 }
 
-/* `summary` is NULL if the request has none. */
 static const char *why_too_open(struct replica *replica, const struct group_summary *summary) {
-    enum anonymous_access own = group_node_access(replica);
-    if (summary == NULL)
-        return own == ANONYMOUS_AS_DEFAULT
-                   ? NULL
-                   : "requires a password, and cannot check that this group does: upgrade this "
-                     "group to 0.13 or newer";
-    return summary->anonymous <= own
+    return summary->anonymous <= group_node_access(replica)
                ? NULL
                : "requires a password, but this group admits clients without one: give this "
                  "group a password first";
@@ -81,29 +75,21 @@ static const char *why_refused(struct replica *replica, const struct shard_envel
     return why_too_open(replica, summary);
 }
 
-/* The request has the feature level (4) behind its nonce. */
-static bool wants_catalog(struct replica *replica, const struct shard_envelope *envelope) {
-    struct wire wire = {.rest = envelope->body};
-    (void)wire_take(&wire, 1 + GROUP_SUMMARY_SIZE + sizeof(uint64_t));
-    return wire_u32(&wire) >= LEVEL_OF_CATALOG && replica_may_share_catalog(replica);
-}
-
 /* The only shard of a cluster has nobody to agree with. True if the answer has to wait for that. */
-static bool begin_catalog(struct replica *replica, const struct shard_envelope *envelope) {
+static bool begin_catalog(struct replica *replica) {
     const struct shard_state *state = storages_shards(replica->storages);
     bool is_alone =
         state == NULL || (shard_state_count_listed(state) == 1 && shard_state_is_home(state) &&
                           !shard_state_shares_catalog(state));
-    if (!is_alone || !wants_catalog(replica, envelope)) return false;
+    if (!is_alone || !replica_may_share_catalog(replica)) return false;
     catalog_propose_sharing(replica, 0);
     return true;
 }
 
-static void append_catalog(struct replica *replica, const struct shard_envelope *envelope,
-                           struct buffer *out) {
+static void append_catalog(struct replica *replica, struct buffer *out) {
     struct buffer copy = {0};
     if (shard_state_shares_catalog(storages_shards(replica->storages)) &&
-        wants_catalog(replica, envelope))
+        replica_may_share_catalog(replica))
         catalog_copy_write(replica->storages, replica->config.registry, (struct catalog_version){0},
                            &copy);
     wire_put_sized(out, buffer_bytes(&copy));
@@ -114,19 +100,16 @@ static void welcome(struct replica *replica, const struct shard_envelope *envelo
                     const struct group_summary *summary) {
     struct buffer *out = shards_answer(replica, envelope, MESSAGE_WELCOME);
     reports_write(replica, out);
-    if (summary == NULL) return;
     wire_put_u8(out, group_summary_compare(replica, summary));
     wire_put_u8(out, (uint8_t)storages_settings(replica->storages)->enabled_modules);
-    append_catalog(replica, envelope, out);
+    append_catalog(replica, out);
     wire_put_u8(out, (uint8_t)storages_settings(replica->storages)->redis_version);
 }
 
 bool meeting_receive_request(struct replica *replica, const struct shard_envelope *envelope) {
-    if (envelope->body.size == 0) return false;
-    struct group_summary sent;
-    const struct group_summary *summary =
-        group_summary_read(bytes_slice(envelope->body, 1, SIZE_MAX), &sent) ? &sent : NULL;
-    const char *reason = why_refused(replica, envelope, envelope->body.data[0] != 0, summary);
+    struct group_summary summary;
+    if (!group_summary_read(bytes_slice(envelope->body, 1, SIZE_MAX), &summary)) return false;
+    const char *reason = why_refused(replica, envelope, envelope->body.data[0] != 0, &summary);
     const struct shard_config *config = &replica->config.shards;
     bool is_shard = storages_shards(replica->storages) != NULL;
     char objection[SHARD_REASON_SIZE];
@@ -140,7 +123,7 @@ bool meeting_receive_request(struct replica *replica, const struct shard_envelop
         return true;
     }
     if (!is_shard) found(replica);
-    if (!begin_catalog(replica, envelope) && is_shard) welcome(replica, envelope, summary);
+    if (!begin_catalog(replica) && is_shard) welcome(replica, envelope, &summary);
     return true;
 }
 
@@ -148,8 +131,6 @@ bool meeting_receive_request(struct replica *replica, const struct shard_envelop
 
 uint64_t replica_meet_begin(struct replica *replica, const struct shard_address *address) {
     struct shard_meeting *meeting = &shards_links(replica)->meeting;
-    if (meeting->sent_us != 0 && !shard_address_equal(&meeting->address, address))
-        meeting->ambiguous_until_us = meeting->sent_us + MEET_ANSWER_LIFE_US;
     meeting->nonce = random_next(&replica->random) | 1;
     meeting->address = *address;
     meeting->is_own_group = false;
@@ -189,7 +170,8 @@ enum meet_progress replica_meet_poll(struct replica *replica, uint64_t ticket,
     }
     bool is_due = meeting->sent_us == 0 || meeting->is_redirected ||
                   replica->now.now_us - meeting->sent_us >= replica->config.shards.retry_us;
-    if (meeting->progress == MEET_WAITING && is_due) ask(replica, meeting);
+    if (meeting->progress == MEET_WAITING && is_due && replica_has_reached_floor(replica))
+        ask(replica, meeting);
     *answer = buffer_bytes(&meeting->answer);
     return (enum meet_progress)meeting->progress;
 }
@@ -218,19 +200,12 @@ static bool receive_welcome(struct replica *replica, const struct shard_envelope
     const struct shard_state *state = storages_shards(replica->storages);
     struct shard_meeting *meeting = &replica->shard_links->meeting;
     struct shard_report report;
-    if (!shard_report_read(envelope->body, &report)) return false;
+    if (!shard_report_read(envelope->body, &report) || report.rest.size == 0) return false;
     struct shard_id own = shards_own_id(replica);
     bool is_member = state != NULL && shard_id_equal(&state->cluster, &report.cluster) &&
                      !shard_is_forgotten(&state->records[SHARD_SELF]) &&
                      shard_report_standing(&report, &own) % 2 == 0;
-    bool is_checked = report.rest.size > 0;
-    if (!is_checked && !is_member && group_anonymous_access(replica, false) != ANONYMOUS_NONE) {
-        refuse(replica, envelope,
-               "may require a password, but this group admits clients without one: "
-               "upgrade that group to 0.13 or newer, or set a password here");
-        return true;
-    }
-    meeting->differences = is_checked ? (uint8_t)report.rest.data[0] : 0;
+    meeting->differences = (uint8_t)report.rest.data[0];
     struct wire rest = {.rest = report.rest};
     (void)wire_u16(&rest);
     meeting->brings_catalog = !is_member && wire_sized(&rest).size > 0;
@@ -243,26 +218,10 @@ static bool receive_welcome(struct replica *replica, const struct shard_envelope
     return true;
 }
 
-/* An answer without a nonce is identified by its sender's address. The operator may have used
- * another name for that node, so any address is accepted while no other answer can be on its way.
- * A shard also gets redirections for its other messages, and therefore compares the port. */
-static bool answers_this_meeting(const struct replica *replica,
-                                 const struct shard_envelope *envelope) {
-    const struct shard_meeting *meeting = &replica->shard_links->meeting;
-    if (envelope->nonce != 0) return envelope->nonce == meeting->nonce;
-    if (shard_address_equal(&envelope->reply_to, &meeting->address) ||
-        shard_address_equal(&envelope->reply_to, &meeting->leader))
-        return true;
-    if (envelope->kind == MESSAGE_REDIRECT && storages_shards(replica->storages) != NULL &&
-        envelope->reply_to.port != meeting->address.port)
-        return false;
-    return replica->now.now_us >= meeting->ambiguous_until_us;
-}
-
 bool meeting_receive_answer(struct replica *replica, const struct shard_envelope *envelope) {
     struct shard_meeting *meeting = &shards_links(replica)->meeting;
     if (meeting->sent_us == 0 || meeting->progress != MEET_WAITING) return true;
-    if (!answers_this_meeting(replica, envelope)) return true;
+    if (envelope->nonce != meeting->nonce) return true;
     if (envelope->kind == MESSAGE_WELCOME) return receive_welcome(replica, envelope);
     if (envelope->kind == MESSAGE_REFUSAL) {
         char reason[SHARD_REASON_SIZE];

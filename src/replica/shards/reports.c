@@ -35,7 +35,6 @@ static void write_message(struct replica *replica, uint8_t receiver, bool asks,
                           struct buffer *out) {
     wire_put_u8(out, asks);
     reports_write(replica, out);
-    if (storages_level(replica->storages) < LEVEL_OF_SHARD_STATUS) return;
     struct shard_status status = statuses_own(replica);
     status.knows_receiver = receiver != SHARD_NOBODY;
     shard_status_write(&status, out);
@@ -114,10 +113,8 @@ bool reports_receive(struct replica *replica, const struct shard_envelope *envel
     struct shard_link *link = shards_link(replica, is_known ? envelope->sender : SHARD_SELF);
     link->reported_us = replica->now.now_us;
     link->awaits_report = false;
-    status.is_home_without_catalog = storages_level(replica->storages) >= LEVEL_OF_HOME_STATUS &&
-                                     !catalog_version_is_set(status.catalog) &&
-                                     shard_report_is_from_home(&report);
-    if (storages_level(replica->storages) < LEVEL_OF_EVICT_OPTION) status.evicted_keys = 0;
+    status.is_home_without_catalog =
+        !catalog_version_is_set(status.catalog) && shard_report_is_from_home(&report);
     if (is_known) note_status(link, &report, &status);
     if (!shard_report_is_news(replica->storages, &report)) {
         if (shard_report_confirms_losses(state, &report)) link->confirmed_losses = losses_of(state);

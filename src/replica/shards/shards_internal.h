@@ -18,7 +18,7 @@ enum shard_message_kind {
     MESSAGE_PIECE,       /* see import.c */
     MESSAGE_TAKE,        /* likewise */
     MESSAGE_PROGRESS,    /* the answer to both */
-    MESSAGE_SPARE_PIECE, /* a PIECE for which the target must not evict: LEVEL_OF_EVICT_OPTION */
+    MESSAGE_SPARE_PIECE, /* a PIECE for which the target must not evict */
     MESSAGE_RELAY = 16,  /* messages of PUBLISH */
     MESSAGE_RELAYED,     /* the answer */
     MESSAGE_CHANGE = 20, /* see catalog.c */
@@ -27,7 +27,7 @@ enum shard_message_kind {
 
     MESSAGE_CLAIM = 30, /* ranges of vacant slots that the receiver holds */
 
-    /* To a MEET with a nonce: that (8), and the kind and body of a WELCOME, REFUSAL or REDIRECT. */
+    /* To a MEET: its nonce (8), and the kind and body of a WELCOME, REFUSAL or REDIRECT. */
     MESSAGE_MEET_ANSWER = 60,
     MESSAGE_CHALLENGE, /* to a lost shard: enum challenge_kind (1); shard_report.h */
     MESSAGE_CUT = 40,  /* cuts_internal.h */
@@ -157,11 +157,8 @@ struct shard_settling {
 };
 
 /* meeting.c */
-enum { MEET_ANSWER_LIFE_US = 10 * 1000 * 1000 }; /* assumed for an answer without a nonce */
-
 struct shard_meeting {
     uint64_t ticket, nonce, sent_us;
-    uint64_t ambiguous_until_us;          /* an earlier MEET to another address may be answered */
     bool is_redirected;                   /* the next request goes to `leader` */
     struct shard_address address, leader; /* the second has an empty host until it is known */
     uint8_t progress;                     /* enum meet_progress */
@@ -226,7 +223,6 @@ struct shard_links {
 
 /* --- messages.c ------------------------------------------------------------------------------- */
 
-/* A leader of any release treats every value but CHALLENGE_ANSWER as a request. */
 enum challenge_kind { CHALLENGE_ANSWER, CHALLENGE_REQUEST, CHALLENGE_FORWARDED };
 
 /* A message that has arrived. */
@@ -236,7 +232,7 @@ struct shard_envelope {
     struct shard_address reply_to;
     struct bytes body;
     uint8_t sender; /* the index of its record, or SHARD_NOBODY */
-    uint64_t nonce; /* of a MEET or its answer; 0 from a release before 0.19 */
+    uint64_t nonce; /* of a MEET or its answer; otherwise 0 */
 };
 
 /* Each of these queues a message and returns its body, to which the caller appends at once. */
@@ -256,14 +252,12 @@ struct shard_id shards_own_id(const struct replica *replica);
 
 /* --- leading.c -------------------------------------------------------------------------------- */
 
-/* This node leads, and has applied all entries of earlier terms. Its disk may be full. */
+/* This node leads, and has applied all entries of earlier terms and the floor of the feature level.
+ * Its disk may be full. */
 bool shards_are_led(const struct replica *replica);
 /* Requires that. `entry` begins with an enum shard_entry_kind, and is cleared. Returns its index,
  * or 0 if it cannot be appended now. */
 uint64_t shards_propose_buffer(struct replica *replica, struct buffer *entry);
-
-/* Ends a GIVE or TAKE entry with the size of a portion, if the feature level has that. */
-void shards_append_portion(const struct replica *replica, struct buffer *entry);
 
 /* Forgets what belongs to an earlier time as leader. */
 void shards_note_term(struct replica *replica);
@@ -380,8 +374,7 @@ void cuts_note_entry(struct replica *replica); /* after the apply of SHARD_ENTRY
 void cuts_tend(struct replica *replica);
 uint64_t cuts_deadline_us(const struct replica *replica);
 void cuts_destroy(struct cuts *cuts);
-/* Leader: the optional end of MESSAGE_TAKE. */
-void cuts_append_mark(struct replica *replica, uint8_t target, struct buffer *message);
+/* Reads the end of MESSAGE_TAKE. */
 struct cut_id cuts_read_mark(struct wire *wire);
 /* Leader: false if the hold has to end before a TAKE. It then proposes the entry for that. */
 bool cuts_allow_take(struct replica *replica, struct cut_id source_mark);

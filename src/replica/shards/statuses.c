@@ -68,7 +68,6 @@ static bool is_worth_logging(const struct replica *replica, const struct shard_l
 /* The shard's own status is logged too, because only its leader can measure it. */
 void statuses_tend(struct replica *replica) {
     const struct shard_state *state = storages_shards(replica->storages);
-    if (storages_level(replica->storages) < LEVEL_OF_SHARD_STATUS) return;
     shards_link(replica, SHARD_SELF)->status = statuses_own(replica);
     for (uint32_t i = 0; i < state->record_count; i++) {
         struct shard_link *link = shards_link(replica, (uint8_t)i);

@@ -2,8 +2,8 @@
  *
  * A node reports its own progress while it receives and loads a snapshot. After that the leader
  * reports it, because only the leader knows how much log is left. Reports go to all members, so
- * that a new leader has retained the log too. A node that sends no reports (an older version) is
- * tracked by the parts that it requests.
+ * that a new leader has retained the log too. Until its first report arrives, a node is tracked
+ * by the parts that it requests.
  *
  *   CATCH_UP   node (4), phase (4), index after which it needs the log (8), bytes done (8), total
  * (8)
@@ -65,7 +65,7 @@ static void note(struct replica *replica, uint32_t node, struct catch_up_report 
 static void publish(struct replica *replica, uint32_t node, struct catch_up_report report) {
     note(replica, node, report);
     for (uint32_t to = 1; to <= RAFT_NODES_MAX; to++) {
-        if (!replica->link_up[to] || replica->speaks[to] < LEVEL_OF_CATCH_UP) continue;
+        if (!replica->link_up[to] || replica->speaks[to] == 0) continue;
         struct replica_packet *packet = packet_create(to, false, PACKET_CATCH_UP);
         buffer_append_u32(&packet->head, node);
         buffer_append_u32(&packet->head, report.phase);

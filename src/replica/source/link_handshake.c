@@ -48,10 +48,7 @@ void source_link_connect(struct source_link *link) {
                                    BYTES(REPLCONF_CAPA_TIME_SERIES),
                                    BYTES("capa"),
                                    BYTES(REPLCONF_CAPA_VECTOR_SETS)};
-    uint32_t level = storages_level(link->replica->storages);
-    uint32_t omitted = 2 * ((level < LEVEL_OF_MODULES) + (level < LEVEL_OF_SEARCH) +
-                            (level < LEVEL_OF_TIME_SERIES) + (level < LEVEL_OF_VECTOR_SETS));
-    send_greeting(link, capabilities, COUNT_OF(capabilities) - omitted);
+    send_greeting(link, capabilities, COUNT_OF(capabilities));
     /* Without this, Valkey 9 refuses a full sync if a hash field has an expiry. */
     send_option(link, "version", BYTES("9.0.0"));
 }

@@ -102,8 +102,7 @@ static void report_offset(struct source_link *link) {
     struct link_session *session = &link->session;
     const struct source_state *source = link_source(link);
     if (session->reported_outcomes == session->probe.outcomes || !link_is_settled(link) ||
-        source->phase != SOURCE_STREAMING || journal_is_full(link->replica->journal) ||
-        storages_level(link->replica->storages) < LEVEL_OF_SOURCE_LAG)
+        source->phase != SOURCE_STREAMING || journal_is_full(link->replica->journal))
         return;
     session->reported_outcomes = session->probe.outcomes;
     uint64_t offset = probed_offset(link);

@@ -224,9 +224,7 @@ static void watch_resources(struct source_link *link) {
 static void start_if_due(struct source_link *link) {
     if (link->session.step != LINK_IDLE || !link_is_settled(link)) return;
     /* A cluster can follow from its first snapshot on, which precedes any feature level. */
-    if (storages_level(link->replica->storages) < LEVEL_OF_REPLICATION ||
-        link->settings->awaits_bootstrap)
-        return;
+    if (!replica_has_reached_floor(link->replica) || link->settings->awaits_bootstrap) return;
     if (link_source(link)->phase == SOURCE_LOADING)
         source_link_fail(link, BYTES("the leader changed during the full sync"));
     else if (link_now_us(link) >= link->session.retry_us)

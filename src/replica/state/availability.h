@@ -16,7 +16,7 @@ struct replica;
 enum disk_state { DISK_STATE_UNKNOWN, DISK_STATE_OK, DISK_STATE_FULL, DISK_STATE_STALLED };
 
 struct disk_report {
-    enum disk_state state; /* UNKNOWN: the member has not reported, or runs an older version */
+    enum disk_state state; /* UNKNOWN: the member has not reported */
     bool lacks_space;      /* it is stalled because it is full; only messages depend on this */
     uint64_t waited_us;    /* for its oldest unfinished write; 0: there is none */
 };

@@ -95,8 +95,7 @@ struct free_memory {
     /* A member lags if it has not reached `lag_index`, which this node applied a while ago. */
     uint64_t lag_index, next_lag_index, next_lag_us;
     struct fullest_member fullest;
-    uint8_t waiter_class;  /* as in struct memory_gate, by the leader's last report */
-    bool has_new_gateways; /* likewise, at this node's last measurement */
+    uint8_t waiter_class; /* as in struct memory_gate, by the leader's last report */
     /* Until this time, gateways learn that a large packet could not be read. */
     uint64_t lacks_room_until_us;
     /* The delivery reserve that the data call for, and the part of it that has been set aside. */

@@ -39,7 +39,6 @@ enum halt_wait {
     HALT_WAITS_FOR_PROMISE,  /* `node` is reachable, and has not promised yet */
     HALT_WAITS_FOR_MEMBER,   /* `node` is unreachable or was removed */
     HALT_MEMBER_IS_UNSURE,   /* `node` may have applied the command */
-    HALT_MEMBER_IS_OLDER,    /* `node` does not support decisions */
     HALT_MEMBER_COMPLETED,   /* `node` applied it once, and can no longer */
     HALT_TOO_MANY_SKIPS,
     HALT_NO_SOURCE, /* DIVERGED: no reachable node has a correct state */

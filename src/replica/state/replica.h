@@ -202,7 +202,7 @@ struct replica_config {
     struct bytes witness_users; /* a witness's own, as users_save() writes them; lent */
     enum replica_read_mode read_mode;
     bool polls_clients; /* the driver serves replica_wanted_poll() */
-    uint32_t protocol;  /* the newest version of the peer protocol that this node speaks */
+    uint32_t protocol;  /* the newest peer protocol version of this node; at least LEVEL_FLOOR */
     char cluster[JOURNAL_ID_SIZE]; /* the cluster's id, in the journal's headers */
     bool is_unfounded;             /* the cluster does not exist yet: replica_found() */
     bool is_alone;                 /* as far as is known before the log is read */
@@ -409,16 +409,11 @@ void replica_peer_link(struct replica *replica, uint32_t peer, bool up,
 
 /* Asks the other nodes how these keys are used there (storages/generic/eviction.h); false if there
  * is nobody to ask. Answers come into the keys' own access data, or too late. */
-enum { PROTOCOL_OF_USES = 5 };
 bool replica_poll_key_usage(struct replica *replica, struct bytes names);
 bool replica_awaits_key_usage(const struct replica *replica, uint64_t now_us);
 
 /* The version of the peer protocol that was agreed upon with this peer. */
 void replica_peer_speaks(struct replica *replica, uint32_t peer, uint32_t protocol);
-/* The other members that are not known to speak this version or a newer one, as bits 1 << id: what
- * came with it must not enter the log, where every member, now or later, has to understand it. Who
- * has not been heard of since this node's start is among them. */
-uint32_t replica_older_members(const struct replica *replica, uint32_t protocol);
 /* Whether this node supports a higher feature level, and knows of no member that does not. */
 bool replica_level_may_rise(const struct replica *replica);
 
@@ -461,8 +456,7 @@ struct replica_packet {
 struct replica_packet *replica_next_packet(struct replica *replica);
 void replica_packet_destroy(struct replica_packet *packet);
 
-/* The peer protocol's version (docs/internals/versioning.md) that this packet came with: a node
- * that speaks an older one is not to be sent it. */
+/* The lowest peer protocol version of a node to which this packet may be sent. */
 uint32_t replica_packet_protocol(const struct replica_packet *packet);
 
 /* PACKET_PROFILE belongs to the driver, which also exchanges it while the replica loads. */
@@ -759,11 +753,7 @@ uint64_t replica_entry_room(const struct replica *replica);
 /* The error for what needs the log, where no node that could lead has room for it, or this one has
  * none left to follow; else NULL. */
 const char *replica_write_refusal(const struct replica *replica);
-/* Below LEVEL_OF_DATES: how far this node's wall clock has jumped ahead of the log's time, which
- * follows it slowly; 0: it has not. */
-uint64_t replica_clock_ahead_ms(const struct replica *replica);
-/* From there on: by how much this node's wall clock differs from the cluster's wall time; 0 while
- * that is not known. */
+/* The difference between this node's wall clock and the cluster's wall time; 0 if unknown. */
 int64_t replica_clock_error_ms(const struct replica *replica);
 /* Log time now, for replies that tell a time left and for whatever compares deadlines or stamps
  * with the present. It never goes back. */

@@ -163,8 +163,6 @@ struct snapshots {
     uint32_t leftover_count;
 };
 
-/* An entry VERIFY came with this version of the peer protocol. */
-enum { PROTOCOL_OF_VERIFY = 3 };
 enum verify_phase { VERIFY_NONE, VERIFY_DUE, VERIFY_RUNS };
 
 /* roles.c. Sets of nodes are bits 1 << id. */
@@ -311,9 +309,7 @@ struct log_time {
     uint64_t present_told_ms; /* the latest present that a reply was counted from */
     uint64_t
         present_told_us; /* the moment (replica->now) it was found out for; 0: state is newer */
-    uint64_t wall_ms, wall_us; /* before: wall time at a monotonic time */
-    int64_t gap_ms;            /* between wall clock and boot clock, as of the last look */
-    uint64_t clock_ahead_ms;   /* see replica_clock_ahead_ms() */
+    int64_t gap_ms;      /* between wall clock and boot clock, as of the last look */
 };
 
 /* digests.c */
@@ -462,7 +458,7 @@ struct replica {
     struct contention *contention;
     uint32_t turned_away; /* leader: bits of nodes whose batches it could not take just then */
     uint64_t unsynced_until_us[RAFT_NODES_MAX + 1]; /* durability.c; 0: that peer syncs */
-    struct log_clock clock;                         /* from LEVEL_OF_DATES on */
+    struct log_clock clock;
     struct cluster_memory *memory;
     struct free_memory free_memory;
 
@@ -482,7 +478,7 @@ struct replica {
     uint64_t tick_asked_us;
     int64_t tick_asked_ms; /* the log time that this request was for */
 
-    /* Written by: consensus/time.c, replica.c, state/replica_internal.h, session/tracking.c */
+    /* Written by: consensus/time.c, state/replica_internal.h, session/tracking.c */
     struct log_time time;
 
     /* Written by: consensus/, session/, replica.c, events.c */

@@ -73,10 +73,6 @@ static void append_remedy(const struct server *server, const struct halt_status 
                              "SKIP %llu FORCE, which may lose an acknowledged write",
                              status->node, index);
         break;
-    case HALT_MEMBER_IS_OLDER:
-        buffer_append_format(out, "Node %u %s", status->node,
-                             raft_refusal_text(RAFT_REFUSED_OLDER_NODE));
-        break;
     case HALT_MEMBER_IS_UNSURE:
         buffer_append_format(
             out,

@@ -41,7 +41,6 @@ struct node_memory {
 
 /* A snapshot has megabytes here, so there are few, and they move in large parts. */
 static void adapt_config(struct world *world, struct replica_config *config) {
-    world->peer_protocol = LEVEL_NEWEST;
     config->journal_segment_size = config->journal_segment_size_max = 128 * KB;
     config->snapshot =
         (struct replica_snapshot_limits){.log_min = (512u * KB) << world_below(world, 5)};

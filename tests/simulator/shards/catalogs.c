@@ -8,14 +8,15 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/shards/group_summary.h"
+#include "src/replica/shards/shards_internal.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/shards/catalog_content.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/shards/standalone.h"
 
-enum { MARKS_MAX = 64, LEVEL_BEFORE = LEVEL_OF_CATALOG - 1 };
+enum { MARKS_MAX = 64 };
 
 enum operator_request { REQUEST_NONE, REQUEST_MARK, REQUEST_UNIFY };
 
@@ -76,7 +77,8 @@ struct catalogs *catalogs_create(struct world *world) {
     bool differ = !catalogs->is_one && world_chance(world, 500);
     for (uint32_t i = 0; i < coordinator->group_count && !catalogs->is_one; i++) {
         struct world *older = &coordinator->groups[i];
-        older->peer_protocol = older->replica_config.protocol = LEVEL_BEFORE;
+        older->upgrade_us = 0;
+        older->replica_config.protocol = LEVEL_FLOOR;
         catalogs->groups[i].upgrade_us = world_between(world, 1, 12) * coordinator->election_us;
         catalogs->groups[i].wants_own_user = differ && world_chance(world, 700);
     }
@@ -105,14 +107,29 @@ static const struct group *listed_group(const struct coordinator *coordinator, u
 
 /* --- upgrades ------------------------------------------------------------------------------- */
 
+static bool awaits_upgrade(const struct world *world) {
+    return world->replica_config.protocol == LEVEL_FLOOR;
+}
+
+bool catalogs_hold_back(void *node) {
+    return awaits_upgrade(((const struct node *)node)->world);
+}
+
+void catalogs_adapt_message(const struct node *to, struct buffer *message) {
+    enum { FROM_END = GROUP_SUMMARY_SIZE + sizeof(uint64_t) + sizeof(uint32_t) };
+    if (message->data[1] == MESSAGE_MEET && awaits_upgrade(to->world))
+        message->data[message->size - FROM_END] = ANONYMOUS_NONE;
+}
+
 /* The processes keep running: other faults restart them often enough. */
 static void upgrade(struct world *world) {
     world_trace(world, 0, "the operator upgrades all nodes");
-    world->peer_protocol = world->replica_config.protocol = LEVEL_NEWEST;
+    world->replica_config.protocol = LEVEL_NEWEST;
     for (uint32_t id = 1; id <= world->node_count; id++) {
         struct replica *replica = world->nodes[id].replica;
         if (replica == NULL) continue;
-        replica->config.protocol = LEVEL_NEWEST;
+        world->nodes[id].protocol = replica->config.protocol = LEVEL_NEWEST;
+        if (replica->shard_links != NULL) replica->shard_links->catalog.hashed_changes = 0;
         for (uint32_t peer = 1; peer <= world->node_count; peer++)
             if (replica->speaks[peer] != 0) replica_peer_speaks(replica, peer, LEVEL_NEWEST);
     }
@@ -139,7 +156,7 @@ static bool needs_unify(const struct coordinator *coordinator) {
     bool needs = false;
     for (uint32_t i = 0; i < coordinator->group_count; i++) {
         const struct group *group = listed_group(coordinator, i);
-        if (group != NULL && group->level < LEVEL_OF_CATALOG) return false;
+        if (group != NULL && group->level < LEVEL_NEWEST) return false;
         for (uint32_t k = 0; group != NULL && k < coordinator->group_count; k++)
             needs |= listed_group(coordinator, k) != NULL &&
                      stays_apart(group, listed_group(coordinator, k));
@@ -175,16 +192,15 @@ static void note_unity(struct coordinator *coordinator) {
 static bool ask_while_apart(struct world *world, const struct node *node, bool is_finishing,
                             struct buffer *out) {
     struct group *own = group_of(world);
-    if (own->wants_own_user && world->peer_protocol == LEVEL_BEFORE) {
+    if (own->wants_own_user && awaits_upgrade(world)) {
         char words[64];
         snprintf(words, sizeof(words), "RAFT USER local%u resetchannels on", world->group);
         dialogue_write(out, words);
         own->wants_own_user = false;
         return true;
     }
-    if (world->peer_protocol == LEVEL_BEFORE && (is_finishing || world->now_us >= own->upgrade_us))
-        upgrade(world);
-    bool is_ready = storages_level(replica_storages(node->replica)) >= LEVEL_OF_CATALOG &&
+    if (awaits_upgrade(world) && (is_finishing || world->now_us >= own->upgrade_us)) upgrade(world);
+    bool is_ready = storages_level(replica_storages(node->replica)) == LEVEL_NEWEST &&
                     ownership_is_listed(world);
     if (!is_ready || !needs_unify(world->coordinator) || !world_chance(world, 300)) return false;
     write_unify(world, node, out);

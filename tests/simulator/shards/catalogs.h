@@ -1,6 +1,6 @@
 /* catalogs.h: the invariants of the catalog (docs/internals/shards.md), which are checked in every
  * seed. In some seeds the operators and granting.c also keep changing it while slot 0 moves. Some
- * begin below its feature level, and the groups are upgraded one by one. */
+ * begin without one, like shards from an old release, and are upgraded one by one. */
 #pragma once
 
 #include "tests/simulator/shards/coordinator.h"
@@ -10,6 +10,12 @@
 /* These two depend only on the seed. */
 bool catalogs_are_busy(const struct coordinator *coordinator);
 bool catalogs_begin_apart(const struct coordinator *coordinator);
+
+/* shard_config.requires_login. Until its upgrade, a group that begins apart claims a password that
+ * its log lacks, which keeps it from sharing its catalog. */
+bool catalogs_hold_back(void *node);
+/* For each message between groups: makes such a group admit the sender of a MEET. */
+void catalogs_adapt_message(const struct node *to, struct buffer *message);
 
 struct catalogs *catalogs_create(struct world *world);
 void catalogs_destroy(struct catalogs *catalogs);

@@ -38,7 +38,7 @@ static void configure_shards(struct world *world, struct shard_config *config) {
 
 void coordinator_configure(struct world *world) {
     struct replica_config *config = &world->replica_config;
-    world->peer_protocol = LEVEL_NEWEST;
+    config->shards.requires_login = catalogs_hold_back;
     memset(config->cluster, 'a' + (int)world->group, sizeof(config->cluster));
     config->raft.election_us = world->coordinator->election_us * world_between(world, 10, 15) / 10;
     config->raft.heartbeat_us = config->raft.election_us / 4; /* Heartbeats are most of the cost. */

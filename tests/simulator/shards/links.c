@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "src/replica/shards/shards.h"
 #include "tests/simulator/shards/backups.h"
+#include "tests/simulator/shards/catalogs.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/limits.h"
 #include "tests/simulator/shards/standalone.h"
@@ -168,7 +169,10 @@ bool links_send(struct world *world, struct node *node) {
     ownership_check(world, node);
     const struct node *to =
         links_find_node(world->coordinator, bytes_of_text(message->to.host), message->to.port);
-    if (to != NULL) transmit(world, node, to, buffer_bytes(&message->body));
+    if (to != NULL) {
+        catalogs_adapt_message(to, &message->body);
+        transmit(world, node, to, buffer_bytes(&message->body));
+    }
     shard_message_destroy(message);
     limits_note_message(world, node);
     return true;

@@ -88,8 +88,7 @@ static bool write_setting(const struct world *world, const struct node *node, st
     const struct storages *storages = replica_storages(node->replica);
     char words[48];
     if (storages->settings.cluster_enabled == 0) {
-        bool keeps_databases = standalone_choices(world)->database_clients != 0 &&
-                               storages_level(storages) >= LEVEL_OF_WHOLE_DATABASES;
+        bool keeps_databases = standalone_choices(world)->database_clients != 0;
         snprintf(words, sizeof(words), "RAFT SET cluster-enabled %d",
                  keeps_databases ? CLUSTER_ENABLED_WITH_DATABASES : 1);
         dialogue_write(out, words);

@@ -147,11 +147,9 @@ bool standalone_uses_database(const struct world *world, uint32_t client) {
     return (standalone_choices(world)->database_clients >> client & 1) != 0;
 }
 
-/* Below its feature level, a node has no gateway. */
 static bool takes_clients(const struct node *node) {
     return node->replica != NULL && !node->is_witness && ownership_is_listed(node->world) &&
-           !replica_is_unloaded(node->replica) &&
-           storages_level(replica_storages(node->replica)) >= LEVEL_OF_REMOTE_ORIGINS;
+           !replica_is_unloaded(node->replica);
 }
 
 /* A client may wait for a group that has not joined yet, so that not all gather on the first. */

@@ -144,11 +144,10 @@ static void write_on(uint32_t node, uint32_t period) {
     writer->period = period;
 }
 
-static void begin_with(uint32_t protocol, uint64_t volume_bytes) {
+static void begin_with(uint64_t volume_bytes) {
     replica_box_init(&box, 3);
     box.segment_size = SEGMENT_SIZE;
     box.part_size = PART_SIZE;
-    box.protocol = protocol;
     box.configure = configure;
     box.delays = enqueue;
     random_init(&values, 1);
@@ -162,7 +161,7 @@ static void begin_with(uint32_t protocol, uint64_t volume_bytes) {
 }
 
 static void begin(void) {
-    begin_with(LEVEL_NEWEST, 1ull << 40);
+    begin_with(1ull << 40);
 }
 
 static void end(void) {
@@ -237,11 +236,6 @@ static void expect_to_catch_up_unthrottled(void) {
 }
 
 Test(catch_up, saves_do_not_restart_a_transfer, .init = begin) {
-    expect_to_catch_up_unthrottled();
-}
-
-Test(catch_up, a_receiver_that_sends_no_reports_catches_up_too) {
-    begin_with(LEVEL_OF_CATCH_UP - 1, 1ull << 40);
     expect_to_catch_up_unthrottled();
 }
 
@@ -477,7 +471,7 @@ Test(catch_up, a_very_large_write_ends_the_slowdown, .init = begin) {
 /* --- a small volume --------------------------------------------------------------------------- */
 
 Test(catch_up, writers_are_slowed_before_the_retained_log_outgrows_the_disk) {
-    begin_with(LEVEL_NEWEST, 5200 * 1000);
+    begin_with(5200 * 1000);
     write_on(leader, 1);
     add_node(NEW, LINK_RATE / 4);
     RUN_UNTIL(status_on(leader).slows_writes, 8);
@@ -488,7 +482,7 @@ Test(catch_up, writers_are_slowed_before_the_retained_log_outgrows_the_disk) {
 }
 
 Test(catch_up, the_disk_budget_wins) {
-    begin_with(LEVEL_NEWEST, 2400 * 1000);
+    begin_with(2400 * 1000);
     write_on(leader, 1);
     uint64_t usual = run_seconds(2);
     add_node(NEW, LINK_RATE / 8);
@@ -502,7 +496,7 @@ Test(catch_up, the_disk_budget_wins) {
 }
 
 Test(catch_up, writers_are_not_slowed_for_a_transfer_that_keeps_starting_again) {
-    begin_with(LEVEL_NEWEST, 2400 * 1000);
+    begin_with(2400 * 1000);
     write_on(leader, 2);
     uint64_t usual = run_seconds(2);
     add_node(NEW, LINK_RATE / 8);

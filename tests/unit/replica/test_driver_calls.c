@@ -269,8 +269,6 @@ Test(driver_calls, a_peer_without_syncs_does_not_count, .init = begin_three, .fi
     restart(configure);
     replica_box_run(&box, (uint64_t)11 * SECOND);
     cr_expect(replica_syncing_peers(leader) & bit, "it has not repeated its notice");
-    replica_peer_speaks(leader, client->node, 8);
-    cr_expect_not(replica_syncing_peers(leader) & bit, "an older peer has no notice");
 }
 
 Test(driver_calls, the_notice_of_no_syncs_is_sent_and_received_while_loading, .init = begin_three,
@@ -295,12 +293,10 @@ Test(driver_calls, a_packet_needs_the_protocol_that_introduced_it) {
     static const struct {
         enum packet_kind kind;
         uint32_t protocol;
-    } cases[] = {{PACKET_CLOCK, 4},        {PACKET_USES_ASK, 5},     {PACKET_USES, 5},
-                 {PACKET_HALT, 7},         {PACKET_SKIPS, 7},        {PACKET_THROTTLE, 7},
-                 {PACKET_UNSYNCED, 9},     {PACKET_PROFILE, 10},     {PACKET_SETTLED, 12},
-                 {PACKET_RELAYED, 25},     {PACKET_CAPACITY, 13},    {PACKET_CATCH_UP, 15},
-                 {PACKET_DISK, 15},        {PACKET_WITNESS, 16},     {PACKET_DATA_REPORT, 16},
-                 {PACKET_FREE_MEMORY, 22}, {PACKET_SCRIPT_USES, 24}, {PACKET_USAGE_POLL, 25},
+    } cases[] = {{PACKET_RAFT, 24},
+                 {PACKET_SCRIPT_USES, 24},
+                 {PACKET_RELAYED, 25},
+                 {PACKET_USAGE_POLL, 25},
                  {PACKET_USAGE_ANSWER, 25}};
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct replica_packet *packet = packet_create(1, false, cases[i].kind);
@@ -321,15 +317,13 @@ Test(driver_calls, a_profile_packet_returns_its_body) {
 
 Test(driver_calls, key_usage_is_asked_only_of_peers_that_can_answer, .init = begin_three,
      .fini = end) {
-    uint32_t older = client->node % 3 + 1, down = older % 3 + 1;
+    uint32_t other = client->node % 3 + 1, down = other % 3 + 1;
     replica_peer_link(replica, down, false, replica->now);
     cr_expect(replica_poll_key_usage(replica, BYTES("")));
     cr_expect(replica_awaits_key_usage(replica, box.now_us));
     cr_expect_not(replica_awaits_key_usage(replica, box.now_us + SECOND));
-    replica_peer_speaks(replica, older, PROTOCOL_OF_USES - 1);
+    replica_peer_link(replica, other, false, replica->now);
     cr_expect_not(replica_poll_key_usage(replica, BYTES("")));
-    cr_expect_eq(replica_older_members(replica, LEVEL_NEWEST), 0, "the log's level proves more");
-    cr_expect_neq(replica_older_members(replica, LEVEL_NEWEST + 1), 0);
     restart(configure);
     cr_expect_not(replica_poll_key_usage(replica, BYTES("")), "it knows no members yet");
 }
@@ -896,19 +890,26 @@ Test(driver_calls, a_single_node_accepts_subscribers_before_bootstrap, .init = b
     expect_reply_with("SUBSCRIBE channel\r\n", "subscribe");
 }
 
+/* The state of a new cluster has no users, so the driver decides by the node's own password. */
 Test(driver_calls, a_login_is_never_final_below_the_level_of_users, .fini = end) {
-    replica_box_init(&box, 1);
+    replica_box_init(&box, 3);
+    command_registry_add(box.registry, &family);
     box.configure = configure;
-    box.protocol = LEVEL_RELEASED;
-    connect_to(replica_box_start(&box));
+    replica_box_boot(&box, 1);
+    replica_box_run(&box, SECOND);
+    connect_to(1);
     session_await_user(client->session);
-    exchange("EXISTS a\r\nEXISTS a\r\n", ":0\r\n:0\r\n");
-    cr_expect_eq(early_logins, 2);
-    replica_session_log_in(replica, client->session, USER_DEFAULT);
-    cr_expect_not(client->session->is_bound);
+    exchange("WHOAMI\r\nWHOAMI\r\n", "+OK\r\n+OK\r\n");
+    cr_expect(early_logins == 2 && logins == 0);
     replica->config.admit = admit;
     refusal = verdict_refuse(REASON_NO_LOGIN, "NOAUTH by this node's own password");
     exchange("SET a 1\r\n", "-NOAUTH by this node's own password\r\n");
+
+    replica->config.admit = NULL;
+    replica_box_boot(&box, 2);
+    cr_assert(replica_box_settle(&box));
+    exchange("WHOAMI\r\n", "+OK\r\n");
+    cr_expect_eq(logins, 1);
 }
 
 static void be_alone_with_other_lua(struct replica_config *config) {

@@ -98,9 +98,8 @@ static void kill_with_node(struct box_client **client) {
     box.cut[node] = false;
 }
 
-static void begin_at(uint32_t level) {
+static void begin(void) {
     replica_box_init(&box, 3);
-    box.protocol = level;
     box.segment_size = 4096;
     replica_box_start(&box);
     replica_box_run(&box, SECOND);
@@ -109,10 +108,6 @@ static void begin_at(uint32_t level) {
     member = connect_to(leader % 3 + 1);
     watcher = connect_to(member->node % 3 + 1);
     run(watcher, "SUBSCRIBE __pubsub__:room\r\n");
-}
-
-static void begin(void) {
-    begin_at(LEVEL_NEWEST);
 }
 
 static void end(void) {
@@ -332,19 +327,4 @@ Test(event_channels, need_channel_permissions) {
     exchange(member, "PUBSUB SETMETA hall room\r\n", denied);
     exchange(member, "SUBSCRIBE __pubsub__:room\r\n", denied);
     exchange(member, "SUBSCRIBE __raft__:leader\r\n", denied);
-}
-
-Test(event_channels_below_level_9, are_silent, .fini = end) {
-    begin_at(LEVEL_OF_PARITY);
-    run(watcher, "SUBSCRIBE __raft__:leader __raft__:members\r\n");
-    static const char *const requests[] = {"PUBSUB SETMETA __pubsub__:room x\r\n",
-                                           "PUBSUB SUBSCRIBERS room\r\n"};
-    for (size_t i = 0; i < COUNT_OF(requests); i++) {
-        box_client_send(&box, watcher, requests[i]);
-        replica_box_run(&box, SECOND / 10);
-        buffer_append_byte(&watcher->replies, 0);
-        cr_expect_not_null(strstr(watcher->replies.data, "is not known to all nodes"));
-        watcher->replies.size = 0;
-    }
-    expect_no_events();
 }

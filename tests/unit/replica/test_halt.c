@@ -326,17 +326,6 @@ Test(halt, a_node_halted_earlier_promises_the_leaders_entry, .fini = end) {
     cr_expect_eq(replica_halt_status(box.replicas[behind]).wait, HALT_WAITS_FOR_SNAPSHOT);
 }
 
-Test(halt, an_older_member_prevents_any_decision, .fini = end) {
-    poison_all(3);
-    replica_box_boot(&box, 1);
-    replica_box_boot(&box, 2);
-    for (uint32_t node = 1; node <= 2; node++)
-        replica_peer_speaks(box.replicas[node], 3, LEVEL_OF_SKIPS - 1);
-    replica_box_run(&box, 3 * SECOND_US);
-    expect_halt(1, HALT_PROMISED, HALT_MEMBER_IS_OLDER, 3);
-    cr_expect_eq(decide(1, REPLICA_SKIP_FORCE), RAFT_REFUSED_OLDER_NODE);
-}
-
 Test(halt, a_removed_member_may_have_applied_it, .fini = end) {
     poison_all(3);
     replica_box_boot(&box, 1);
@@ -473,33 +462,6 @@ Test(halt, too_many_skips_in_a_row_need_an_operator, .fini = end) {
     replica_box_start(&box);
     expect_skipped(1);
     cr_expect_eq(replica_skips(box.replicas[1])->count, DECISIONS_KEPT);
-}
-
-Test(halt, an_older_leader_is_not_asked_for_a_decision, .fini = end) {
-    begin_with(3);
-    uint32_t leader = replica_box_leader(&box), follower = leader % 3 + 1;
-    replica_peer_speaks(box.replicas[follower], leader, LEVEL_OF_SKIPS - 1);
-    cr_expect_eq(decide(follower, REPLICA_SKIP), RAFT_REFUSED_OLDER_NODE);
-}
-
-Test(halt, a_node_with_an_older_protocol_skips_only_if_it_is_alone) {
-    for (uint32_t count = 1; count <= 3; count += 2) {
-        init_with(count);
-        box.protocol = LEVEL_OF_SKIPS - 1;
-        replica_box_start(&box);
-        commit_unapplied("SET before 1\r\nSET poisoned 1\r\nSET after 1\r\n");
-        for (uint32_t node = 1; node <= count; node++)
-            crash(node, HALT_AFTER_CRASHES);
-        replica_box_boot_all(&box);
-        replica_box_run(&box, 3 * SECOND_US);
-        for (uint32_t node = 1; node <= count; node++) {
-            if (count == 1)
-                expect_skipped(node);
-            else
-                cr_expect_eq(decide(node, REPLICA_SKIP_FORCE), RAFT_REFUSED_OLDER_NODE);
-        }
-        end();
-    }
 }
 
 /* Another leader may have replaced the entry at that index. */

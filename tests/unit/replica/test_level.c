@@ -1,5 +1,7 @@
-/* test_level.c: a command that came with a level, on nodes of which some do not know it yet. */
+/* test_level.c: a command that came with a level, on nodes of which some do not know it yet,
+ * and nodes below the floor. */
 #include <criterion/criterion.h>
+#include <stdlib.h>
 
 #include "src/replica/state/replica_internal.h"
 #include "storages/core/acl/users.h"
@@ -16,6 +18,7 @@ static void run_telling(struct command_call *call);
 
 /* As rows of some later version have it; no id of a real one is near. */
 static const struct command newer_commands[] = {
+    {.id = 997, .name = "local", .run = run_newer, .arity = 2, .place = COMMAND_LOCAL},
     {.id = 998,
      .name = "telling",
      .run = run_telling,
@@ -35,7 +38,7 @@ static const struct command newer_commands[] = {
 static const struct command_family newer_family = {newer_commands, COUNT_OF(newer_commands)};
 
 static void run_telling(struct command_call *call) {
-    call->instead = &newer_commands[1];
+    call->instead = &newer_commands[2];
     call->instead_args = call->args;
     call->instead_count = call->count;
 }
@@ -50,13 +53,13 @@ static void end(void) {
 static void begin(void) {
     replica_box_init(&box, 3);
     command_registry_add(box.registry, &newer_family);
-    box.protocol = LEVEL_RELEASED;
+    box.protocol = LEVEL_FLOOR;
     replica_box_start(&box);
     box.protocol = LEVEL_NEWEST;
     for (uint32_t node = 1; node <= 2; node++) {
         replica_box_kill(&box, node);
         replica_box_boot(&box, node);
-        replica_peer_speaks(box.replicas[node], 3, LEVEL_RELEASED);
+        replica_peer_speaks(box.replicas[node], 3, LEVEL_FLOOR);
         cr_assert(replica_box_settle(&box));
     }
     replica_peer_speaks(box.replicas[1], 2, LEVEL_NEWEST);
@@ -93,38 +96,11 @@ Test(level, a_newer_command_is_refused_until_all_nodes_know_it, .init = begin, .
                "$1\r\nx\r\n+OK\r\n+QUEUED\r\n*1\r\n$1\r\ny\r\n");
 }
 
-/* An older node would take a transaction with this command for a corrupt entry. */
-Test(level, a_newer_argument_is_refused_until_all_nodes_know_it, .init = begin, .fini = end) {
-    const char *request = "MULTI\r\nZRANK z a WITHSCORE\r\nEXEC\r\n";
-    expect(1, request,
-           "+OK\r\n-ERR wrong number of arguments for 'zrank' command\r\n"
-           "-EXECABORT Transaction discarded because of previous errors.\r\n");
-    upgrade_last();
-    cr_assert(replica_box_settle(&box));
-    expect(1, request, "+OK\r\n+QUEUED\r\n*1\r\n*-1\r\n");
-}
-
-Test(level, over_a_million_arguments_wait_for_all_nodes, .init = begin, .fini = end) {
-    enum { KEYS = 1024 * 1024 };
-    struct buffer request = {0};
-    buffer_append_format(&request, "*%d\r\n$3\r\nDEL\r\n", KEYS + 1);
-    for (int i = 0; i < KEYS; i++)
-        buffer_append_bytes(&request, BYTES("$0\r\n\r\n"));
-    buffer_append_byte(&request, 0);
-    expect(1, request.data,
-           "-ERR 'del' with so many arguments is not known to all nodes: node 3 (box:7003) runs an "
-           "older version; upgrade it first\r\n");
-    upgrade_last();
-    cr_assert(replica_box_settle(&box));
-    expect(1, request.data, ":0\r\n");
-    buffer_clear(&request);
-}
-
 /* What may run while the log is read may bring an entry as well: the level decides about that. */
 Test(level, a_newer_command_waits_while_the_log_is_read, .init = begin, .fini = end) {
     replica_box_kill(&box, 1);
     replica_box_boot(&box, 1);
-    replica_peer_speaks(box.replicas[1], 3, LEVEL_RELEASED);
+    replica_peer_speaks(box.replicas[1], 3, LEVEL_FLOOR);
     replica_peer_speaks(box.replicas[1], 2, LEVEL_NEWEST);
     expect(1, "TELLING x\r\n",
            "-ERR 'telling' is not known to all nodes: node 3 (box:7003) runs an older version; "
@@ -136,7 +112,7 @@ Test(level, a_newer_command_waits_for_the_leaders_word, .init = begin, .fini = e
     upgrade_last();
     struct box_client *clients[3];
     for (uint32_t node = 1; node <= 2; node++) {
-        cr_expect_eq(storages_level(replica_storages(box.replicas[node])), LEVEL_RELEASED);
+        cr_expect_eq(storages_level(replica_storages(box.replicas[node])), LEVEL_FLOOR);
         clients[node] = replica_box_client(&box, node);
         box_client_send(&box, clients[node], "NEWER x\r\nSET key value\r\nGET key\r\n");
     }
@@ -162,35 +138,134 @@ Test(level, an_upgrade_gives_no_user_a_search_command, .fini = end) {
     const char *refusal =
         "-NOPERM this user has no permissions to run the 'ft.aggregate' command\r\n";
     replica_box_init(&box, 1);
-    box.protocol = LEVEL_OF_SEARCH_RIGHTS - 1;
+    box.segment_size = 64 << 10;
     replica_box_start(&box);
+    replica_box_lower_level(&box, LEVEL_OF_SEARCH_RIGHTS - 1);
     expect(1, "RAFT SET enabled-modules 7\r\nFT.CREATE i SCHEMA t TAG\r\n", "+OK\r\n+OK\r\n");
     expect(1, "RAFT USER old resetchannels on allkeys +@fast\r\n", "+OK\r\n");
     expect_as("old", "FT.AGGREGATE i *\r\n", refusal);
+    cr_assert(replica_box_snapshot(&box, 1));
     replica_box_kill(&box, 1);
-    box.protocol = LEVEL_NEWEST;
     replica_box_start(&box);
     expect(1, "RAFT USER new resetchannels on allkeys +@fast\r\n", "+OK\r\n");
     expect_as("new", "FT.AGGREGATE i *\r\n", "*1\r\n:0\r\n");
     expect_as("old", "FT.AGGREGATE i *\r\n", refusal);
 }
 
-static uint8_t forwarded_flags;
+/* --- the floor -------------------------------------------------------------------------------- */
 
-static bool note_forwarded_flags(uint32_t from, struct replica_packet *packet) {
-    (void)from;
-    if (packet->head.data[0] == PACKET_FORWARD)
-        forwarded_flags = (uint8_t)packet->spans[0].data[RECORD_FLAGS_OFFSET];
-    return false;
+enum { OLD_LEVEL = LEVEL_OF_PARITY };
+
+static uint32_t level_of(uint32_t node) {
+    return storages_level(replica_storages(box.replicas[node]));
 }
 
-/* An older node would take RECORD_MAY_SPAN_SLOTS for RECORD_OUT_OF_MEMORY. */
-Test(level, a_standalone_client_sends_no_newer_flag, .init = begin, .fini = end) {
-    box.delays = note_forwarded_flags;
-    struct box_client *client = replica_box_client(&box, replica_box_leader(&box) == 1 ? 2 : 1);
-    client->session->is_standalone = true;
-    box_client_send(&box, client, "MSET a 1 b 2\r\n");
-    cr_expect(box_client_expect(&box, client, "+OK\r\n"));
-    cr_expect_eq(forwarded_flags, 2, "only the protocol");
-    box_client_close(&box, client);
+/* Leaves three stopped nodes whose snapshots have an old level, a key and a user. */
+static void make_old_directories(void) {
+    replica_box_init(&box, 3);
+    command_registry_add(box.registry, &newer_family);
+    box.segment_size = 64 << 10;
+    replica_box_start(&box);
+    replica_box_lower_level(&box, OLD_LEVEL);
+    expect(1, "SET key old EX 100\r\nRAFT USER limited resetchannels on\r\n", "+OK\r\n+OK\r\n");
+    replica_box_run(&box, SECOND);
+    for (uint32_t node = 1; node <= 3; node++)
+        cr_assert(replica_box_snapshot(&box, node));
+    for (uint32_t node = 1; node <= 3; node++)
+        replica_box_kill(&box, node);
+}
+
+Test(floor, is_reached_with_a_member_down_but_the_next_level_waits_for_it, .fini = end) {
+    make_old_directories();
+    replica_box_boot(&box, 1);
+    replica_box_boot(&box, 2);
+    for (uint32_t node = 1; node <= 2; node++)
+        box.replicas[node]->speaks[3] = 0;
+    cr_assert(replica_box_settle(&box));
+    replica_box_run(&box, 5 * SECOND);
+    cr_expect(level_of(1) == LEVEL_FLOOR && level_of(2) == LEVEL_FLOOR);
+    expect(1, "SET key new IFEQ old KEEPTTL GET\r\n", "$3\r\nold\r\n");
+    replica_box_boot(&box, 3);
+    replica_box_run(&box, SECOND);
+    for (uint32_t node = 1; node <= 3; node++)
+        cr_expect_eq(level_of(node), LEVEL_NEWEST);
+    expect(3, "GET key\r\n", "$3\r\nnew\r\n");
+}
+
+Test(floor, without_a_leader_a_node_checks_logins_against_its_old_users, .fini = end) {
+    make_old_directories();
+    replica_box_boot(&box, 1);
+    replica_box_run(&box, 2 * SECOND);
+    cr_expect_eq(level_of(1), OLD_LEVEL);
+    expect(1, "LOCAL x\r\n", "$1\r\nx\r\n");
+    expect_as("limited", "LOCAL x\r\n",
+              "-NOPERM this user has no permissions to run the 'local' command\r\n");
+}
+
+static bool is_level_entry(struct replica *replica, uint64_t index) {
+    struct entry entry;
+    cr_assert(raft_entry_at(replica->raft, index, &entry));
+    return entry_is_of_kind(entry.image, REPLICA_ENTRY_LEVEL);
+}
+
+/* HEARD and MEMORY could otherwise come first. */
+Test(floor, is_the_first_entry_of_a_leader, .fini = end) {
+    make_old_directories();
+    replica_box_boot_all(&box);
+    struct replica *leader = NULL;
+    uint64_t last[4] = {0};
+    while (leader == NULL) {
+        for (uint32_t node = 1; node <= 3; node++)
+            if (box.replicas[node]->leading)
+                leader = box.replicas[node];
+            else if (box.replicas[node]->state == REPLICA_RUNNING)
+                last[node] = raft_last_index(box.replicas[node]->raft);
+        replica_box_run(&box, 20);
+    }
+    cr_expect(is_level_entry(leader, last[leader->config.raft.id] + 2), "after the no-op");
+}
+
+/* A leader of the last release keeps an old level until it has heard of every member. */
+static void expect_no_service_below_the_floor(enum replica_read_mode mode) {
+    replica_box_init(&box, 3);
+    box.segment_size = 64 << 10;
+    uint32_t leader = replica_box_start(&box), node = leader % 3 + 1;
+    replica_box_lower_level(&box, OLD_LEVEL);
+    cr_assert(replica_box_snapshot(&box, node));
+    replica_box_kill(&box, node);
+    replica_box_boot(&box, node);
+    box.replicas[node]->config.read_mode = mode;
+    replica_box_run(&box, SECOND);
+    struct box_client *reader = replica_box_client(&box, node);
+    struct box_client *writer = replica_box_client(&box, node);
+    box_client_send(&box, reader, "ZRANK z a WITHSCORE\r\n");
+    box_client_send(&box, writer, "SET key value IFNE other\r\n");
+    replica_box_run(&box, SECOND);
+    cr_expect_eq(box.replicas[node]->known_leader, leader);
+    cr_expect_eq(box.replicas[node]->proposer.origin, 0);
+    cr_expect(reader->replies.size == 0 && writer->replies.size == 0);
+
+    box.replicas[leader]->level_index = 0;
+    cr_expect(box_client_expect(&box, reader, "*-1\r\n"));
+    cr_expect(box_client_expect(&box, writer, "+OK\r\n"));
+    box_client_close(&box, reader);
+    box_client_close(&box, writer);
+    end();
+}
+
+Test(floor, a_node_below_it_has_no_origin_and_runs_no_command) {
+    expect_no_service_below_the_floor(REPLICA_READ_INDEX);
+    expect_no_service_below_the_floor(REPLICA_READ_LOCAL);
+}
+
+Test(floor, log_time_of_a_new_cluster_begins_at_the_wall_clock, .fini = end) {
+    struct replica *leader = box.replicas[replica_box_begin(&box, 3)];
+    struct entry first;
+    cr_assert(raft_entry_at(leader->raft, 1, &first));
+    struct entry_header header;
+    entry_header_read(first.image, &header);
+    uint64_t wall_ms = leader->now.wall_ms;
+    cr_expect_lt(wall_ms - header.stamp_ms, 1000);
+    cr_expect_leq(llabs(replica_log_ms(leader) - (int64_t)wall_ms), 1);
+    cr_expect_eq(storages_offset_ms(leader->storages), 0);
 }

@@ -95,8 +95,8 @@ Test(malformed, an_entry_above_the_feature_level_stops_the_node) {
                  {REPLICA_ENTRY_SOURCE, BYTES(SOURCE_HEAD("\1")), "malformed command"}};
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         replica_box_init(&box, 1);
-        box.protocol = LEVEL_RELEASED;
         replica_box_start(&box);
+        replica_box_lower_level(&box, LEVEL_RELEASED);
         (void)replica_propose(box.replicas[1], cases[i].kind, cases[i].body);
         expect_outcome(cases[i].trouble, i);
     }
@@ -104,8 +104,8 @@ Test(malformed, an_entry_above_the_feature_level_stops_the_node) {
 
 Test(malformed, no_remote_origin_is_opened_below_its_feature_level) {
     replica_box_init(&box, 1);
-    box.protocol = LEVEL_RELEASED;
     struct replica *replica = box.replicas[replica_box_start(&box)];
+    replica_box_lower_level(&box, LEVEL_RELEASED);
     (void)replica_propose(replica, REPLICA_ENTRY_REMOTE, BYTES("\1" ONE_8));
     replica_box_run(&box, SOON_US);
     cr_expect_eq(replica_gateway_figures(replica).remote_origins, 0);

@@ -344,18 +344,6 @@ Test(memory_gate, needs_a_majority_of_short_hosts) {
     end(client);
 }
 
-Test(memory_gate, is_not_logged_below_its_level) {
-    replica_box_init(&box, 3);
-    box.protocol = LEVEL_OF_MEMORY_GATE - 1;
-    other = leader = replica_box_start(&box);
-    small = leader % 3 + 1;
-    replica_box_run(&box, 1000 * MS);
-    struct box_client *client = replica_box_client(&box, other);
-    cr_expect(answers(client, "", OPEN, "") && answers(client, "SET k 1\r\n", OPEN, "+OK\r\n"));
-    cr_expect_eq(storages_meter(replica_storages(box.replicas[other]))->intake, 0);
-    end(client);
-}
-
 Test(memory_gate, keeps_the_intake_in_a_snapshot) {
     struct box_client *client = begin(OPEN);
     cr_expect(answers(client, "SET k 1\r\nSADD s 1\r\n", OPEN, "+OK\r\n:1\r\n"));

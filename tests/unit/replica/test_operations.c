@@ -159,29 +159,6 @@ static uint64_t verify(uint32_t node) {
     return answer.index;
 }
 
-/* Whoever has to apply it later has to know it, too. */
-Test(operations, what_an_older_member_would_stop_at_does_not_come_into_the_log, .fini = end) {
-    replica_box_init(&box, 3);
-    box.protocol = LEVEL_RELEASED;
-    replica_box_start(&box);
-    uint32_t leader = replica_box_leader(&box), other = follower();
-    cr_expect_eq(replica_older_members(box.replicas[leader], 3), 0);
-    cr_expect_eq(replica_older_members(box.replicas[leader], 4), 14 - (1 << leader));
-    static const uint32_t spoken[] = {2, 0}; /* and one that was not heard of yet */
-    for (size_t i = 0; i < COUNT_OF(spoken); i++) {
-        replica_peer_speaks(box.replicas[leader], other, spoken[i]);
-        cr_expect_eq(replica_older_members(box.replicas[leader], 3), 1 << other);
-        uint64_t last = raft_last_index(replica_raft(box.replicas[leader]));
-        struct replica_answer answer;
-        uint64_t number = operate(other, (struct replica_operation){.kind = REPLICA_VERIFY});
-        cr_assert(await_answer(other, number, &answer));
-        cr_expect_eq(answer.refusal, RAFT_REFUSED_OLDER_MEMBERS);
-        cr_expect_eq(raft_last_index(replica_raft(box.replicas[leader])), last);
-    }
-    replica_peer_speaks(box.replicas[leader], other, 3);
-    cr_expect_gt(verify(other), 0);
-}
-
 Test(operations, a_digest_that_a_broken_link_has_lost_is_sent_again, .fini = end) {
     begin_with(3);
     uint32_t leader = replica_box_leader(&box), node = follower();

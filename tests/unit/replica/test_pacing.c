@@ -64,13 +64,11 @@ Test(pacing, the_write_time_excludes_idle_and_queued_time) {
 }
 
 /* The leader is cut off, so no batch commits. A write arrives every millisecond. */
-static uint32_t batches_sealed_after_a_cut(uint32_t level, uint64_t commit_us) {
+static uint32_t batches_sealed_after_a_cut(uint64_t commit_us) {
     struct replica_box box;
     replica_box_init(&box, 3);
-    box.protocol = level;
     uint32_t leader = replica_box_start(&box);
     replica_box_run(&box, 1000000);
-    cr_assert_eq(storages_level(replica_storages(box.replicas[leader])), level);
     struct box_client *client = replica_box_client(&box, leader);
     box.cut[leader] = true;
     box.replicas[leader]->pacing.commit_us = commit_us;
@@ -90,11 +88,7 @@ static uint32_t batches_sealed_after_a_cut(uint32_t level, uint64_t commit_us) {
 }
 
 Test(pacing, a_node_stops_sealing_when_commits_stall) {
-    cr_expect_eq(batches_sealed_after_a_cut(LEVEL_NEWEST, 600), 1);
-    cr_expect_eq(batches_sealed_after_a_cut(LEVEL_NEWEST, 2400), 5);
-    cr_expect_eq(batches_sealed_after_a_cut(LEVEL_NEWEST, 20000), PACING_WINDOW_MAX);
-}
-
-Test(pacing, batches_do_not_overlap_while_a_pause_could_reorder_them) {
-    cr_expect_eq(batches_sealed_after_a_cut(LEVEL_OF_PAUSE_ORDER - 1, 20000), 1);
+    cr_expect_eq(batches_sealed_after_a_cut(600), 1);
+    cr_expect_eq(batches_sealed_after_a_cut(2400), 5);
+    cr_expect_eq(batches_sealed_after_a_cut(20000), PACING_WINDOW_MAX);
 }

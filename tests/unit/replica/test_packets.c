@@ -33,18 +33,13 @@ Test(packets, discarding_one_kind_keeps_the_others_in_order, .init = begin, .fin
     }
 }
 
-Test(packets, the_type_of_a_raft_message_decides_its_version_and_its_source) {
-    static const struct {
-        enum raft_message_type type;
-        uint32_t protocol;
-    } cases[] = {{RAFT_HEARTBEAT, 2}, {RAFT_BUSY, 3}};
-    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+Test(packets, the_type_of_a_raft_message_decides_its_source) {
+    static const enum raft_message_type types[] = {RAFT_HEARTBEAT, RAFT_BUSY};
+    for (size_t i = 0; i < COUNT_OF(types); i++) {
         struct replica_packet *packet = packet_create(2, false, PACKET_RAFT);
         cr_expect_not(presence_is_busy_packet(buffer_bytes(&packet->head)), "it is truncated");
-        raft_message_encode(&(struct raft_message){.type = cases[i].type}, &packet->head);
-        cr_expect_eq(replica_packet_protocol(packet), cases[i].protocol);
-        cr_expect_eq(presence_is_busy_packet(buffer_bytes(&packet->head)),
-                     cases[i].type == RAFT_BUSY);
+        raft_message_encode(&(struct raft_message){.type = types[i]}, &packet->head);
+        cr_expect_eq(presence_is_busy_packet(buffer_bytes(&packet->head)), types[i] == RAFT_BUSY);
         packet->head.data[0] = PACKET_TICK;
         cr_expect_not(presence_is_busy_packet(buffer_bytes(&packet->head)));
         replica_packet_destroy(packet);

@@ -30,18 +30,13 @@ static const struct command_family family = {rows, COUNT_OF(rows)};
 static struct replica_box box;
 static struct box_client *clients[4]; /* by node */
 
-static void begin_at(uint32_t level) {
+static void begin(void) {
     replica_box_init(&box, 3);
-    box.protocol = level;
     command_registry_add(box.registry, &family);
     (void)replica_box_start(&box);
     for (uint32_t node = 1; node <= 3; node++)
         clients[node] = replica_box_client(&box, node);
     replica_box_run(&box, 1000 * 1000);
-}
-
-static void begin(void) {
-    begin_at(LEVEL_NEWEST);
 }
 
 static void end(void) {
@@ -338,8 +333,8 @@ Test(pause, a_sealed_write_stays_ahead_of_an_unsealed_one) {
         {"APPEND a 2\r\nGET a\r\n", ":1\r\n:2\r\n$2\r\n12\r\n"},
         {"SUBSCRIBE c\r\n", ":1\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n"},
     };
-    for (size_t i = 0; i < 2 * COUNT_OF(cases); i++) {
-        begin_at(i % 2 == 0 ? LEVEL_NEWEST : LEVEL_OF_REDIS_8);
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        begin();
         uint32_t leader = replica_box_leader(&box), node = leader % 3 + 1;
         struct replica *replica = box.replicas[node];
         replica->config.inflight_batches_max = 1;
@@ -347,12 +342,12 @@ Test(pause, a_sealed_write_stays_ahead_of_an_unsealed_one) {
         exchange(leader, "CLIENT PAUSE 100000 WRITE\r\n", "+OK\r\n");
         box_client_send(&box, clients[node], "APPEND a 1\r\n");
         replica_box_run(&box, 10 * 1000);
-        box_client_send(&box, clients[node], cases[i / 2].second);
+        box_client_send(&box, clients[node], cases[i].second);
         cr_assert(replica->proposer.inflight_count == 1 && replica->proposer.open != NULL);
         replica_hold(replica, false);
         expect_silence(node, 100 * 1000);
         exchange(leader, "CLIENT UNPAUSE\r\n", "+OK\r\n");
-        exchange(node, "", cases[i / 2].replies);
+        exchange(node, "", cases[i].replies);
         end();
     }
 }

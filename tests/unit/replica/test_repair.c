@@ -151,10 +151,10 @@ enum short_log_cause { POWER_LOSS, MISSING_SEGMENT, LATER_TERM };
 static void leave_snapshot_ahead(uint32_t level, enum short_log_cause cause) {
     replica_box_init(&box, 1);
     box.segment_size = SEGMENT_SIZE;
-    box.protocol = level;
     box.sync = JOURNAL_SYNC_EVERYSEC;
     box.configure = run_alone;
     replica_box_start(&box);
+    replica_box_lower_level(&box, level);
     write_much(1, 2);
     struct simulated_disk *before = simulated_disk_copy(box.disks[1]);
     write_much(1, 3);
@@ -173,7 +173,6 @@ static void leave_snapshot_ahead(uint32_t level, enum short_log_cause cause) {
     if (cause == MISSING_SEGMENT) simulated_disk_remove(before, "log-0000000002");
     simulated_disk_destroy(box.disks[1]);
     box.disks[1] = before;
-    box.protocol = LEVEL_NEWEST;
 }
 
 Test(repair, a_single_node_refuses_a_short_log_that_no_power_loss_explains) {

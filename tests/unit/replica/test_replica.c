@@ -1039,17 +1039,10 @@ static void set_key(struct replica_box *box, uint32_t node, const char *command)
 
 enum { HOUR_MS = 3600 * 1000 };
 
-/* Below LEVEL_OF_DATES log time follows the leader's wall clock, as in the first release. */
-static uint32_t begin_as_released(struct replica_box *box) {
-    replica_box_init(box, 3);
-    box->protocol = LEVEL_RELEASED;
-    return replica_box_start(box);
-}
-
 /* SAFETY 4. Both followers begin with clocks an hour ahead; then one of them leads. */
 Test(replica, a_leader_whose_clock_was_wrong_from_its_start_lets_no_key_expire_early) {
     struct replica_box box;
-    uint32_t old = begin_as_released(&box);
+    uint32_t old = replica_box_begin(&box, 3);
     for (uint32_t node = 1; node <= 3; node++) {
         if (node == old) continue;
         replica_box_kill(&box, node);
@@ -1064,40 +1057,7 @@ Test(replica, a_leader_whose_clock_was_wrong_from_its_start_lets_no_key_expire_e
     set_key(&box, leader, "SET other value\r\n");
     long long left_ms = time_to_live_ms(&box, leader);
     cr_expect(left_ms > 590 * 1000 && left_ms <= 600 * 1000, "%lld ms are left", left_ms);
-    cr_expect_gt(replica_clock_ahead_ms(box.replicas[leader]), HOUR_MS - 10 * 1000);
-    /* It follows, at a tenth above the pace. */
-    replica_box_run(&box, 100ull * 1000 * 1000);
-    set_key(&box, leader, "SET other value\r\n");
-    left_ms -= time_to_live_ms(&box, leader);
-    cr_expect(left_ms > 105 * 1000 && left_ms < 115 * 1000, "%lld ms passed", left_ms);
     replica_box_clear(&box);
-}
-
-static const struct {
-    const char *name;
-    int64_t ahead_ms;
-    long long least_ms, most_ms; /* left of a minute right after the jump */
-    bool is_told;
-} clock_jumps[] = {
-    {"an hour ahead", HOUR_MS, 59 * 1000, 60 * 1000, true},
-    {"within the bound", 400, 59 * 1000, 60 * 1000 - 300, false},
-    {"an hour back", -HOUR_MS, 59 * 1000, 60 * 1000, false},
-};
-
-Test(replica, a_leaders_clock_that_jumps_lets_no_key_expire_early) {
-    for (size_t i = 0; i < COUNT_OF(clock_jumps); i++) {
-        struct replica_box box;
-        uint32_t leader = begin_as_released(&box);
-        set_key(&box, leader, "SET key value EX 60\r\n");
-        box.ahead_ms[leader] = clock_jumps[i].ahead_ms;
-        set_key(&box, leader, "SET other value\r\n");
-        long long left_ms = time_to_live_ms(&box, leader);
-        cr_expect(left_ms >= clock_jumps[i].least_ms && left_ms <= clock_jumps[i].most_ms,
-                  "%s: %lld ms are left", clock_jumps[i].name, left_ms);
-        cr_expect_eq(replica_clock_ahead_ms(box.replicas[leader]) > 0, clock_jumps[i].is_told, "%s",
-                     clock_jumps[i].name);
-        replica_box_clear(&box);
-    }
 }
 
 /* Behind a frame that is whole: other versions, other nodes, broken memories. Nothing comes of it,
@@ -1226,7 +1186,6 @@ Test(replica, old_entries_do_not_set_a_clock_back) {
     set_key(&box, replica_box_leader(&box), "SET other value\r\n");
     long long left_ms = time_to_live_ms(&box, replica_box_leader(&box));
     cr_expect(left_ms > 3590 * 1000 && left_ms <= 3600 * 1000, "%lld ms are left", left_ms);
-    cr_expect_eq(replica_clock_ahead_ms(box.replicas[late]), 0);
     replica_box_clear(&box);
 }
 

@@ -311,6 +311,7 @@ Test(replica_driver, a_follower_writes_before_it_applies, .fini = end) {
     struct replica *follower = box.replicas[behind];
     box_client_close(&box, client);
     client = replica_box_client(&box, leader);
+    replica_box_run(&box, 100 * 1000); /* It learns of all earlier commits. */
     box.cut[behind] = true;
     ask("SET a 1\r\n", "+OK\r\n");
     box.cut[behind] = false;
@@ -474,34 +475,14 @@ Test(replica_driver, pushes_what_nobody_asked_for, .init = begin, .fini = end) {
     cr_expect(box_client_expect(&box, client, "+news\r\n"));
 }
 
-/* From which version of the peers' protocol on a packet may be sent. */
-Test(replica_driver, tells_which_packets_old_peers_do_not_know, .init = begin, .fini = end) {
-    static const struct {
-        enum packet_kind kind;
-        uint32_t protocol;
-    } packets[] = {{PACKET_FORWARD, 2}, {PACKET_DIGEST, 2}, {PACKET_FULL, 3}, {PACKET_CHANGE, 3}};
-    for (size_t i = 0; i < COUNT_OF(packets); i++) {
-        struct replica_packet *packet = packet_create(1, true, packets[i].kind);
-        cr_expect_eq(replica_packet_protocol(packet), packets[i].protocol, "%zu", i);
-        replica_packet_destroy(packet);
-    }
-    struct replica_packet packet = {0};
-    struct replica_presence presence = replica_presence(box.replicas[1]);
-    replica_write_busy(&packet.head, &presence, 2, 1);
-    cr_expect_eq(replica_packet_protocol(&packet), 3);
-    buffer_clear(&packet.head);
-}
-
 /* The leader has not seen that a key was read on a follower, and asks before it evicts it. */
 Test(replica_driver, asks_how_keys_are_used_on_other_nodes) {
 
     uint32_t leader = replica_box_begin(&box, 3), reader = leader % 3 + 1;
     struct replica *replica = box.replicas[leader];
     client = replica_box_client(&box, reader);
-    for (uint32_t node = 1; node <= 3; node++) {
+    for (uint32_t node = 1; node <= 3; node++)
         storages_set_access_clock(replica_storages(box.replicas[node]), 100);
-        if (node != leader) replica_peer_speaks(replica, node, PROTOCOL_OF_USES);
-    }
     box_client_send(&box, client, "SET k 1\r\n");
     cr_assert(box_client_expect(&box, client, "+OK\r\n"));
     replica_box_run(&box, 500 * 1000);

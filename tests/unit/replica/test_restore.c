@@ -638,14 +638,8 @@ Test(restore, an_abort_cannot_claim_success) {
         (struct source_entry){.step = SOURCE_RESTORE_ABORT, .detail = RESTORE_COMPLETED});
 }
 
-Test(restore, needs_its_feature_level) {
-    end();
-    restore_box_init(&box, 1);
-    box.replicas.protocol = LEVEL_OF_RESTORE - 1;
-    start();
-    send_line(admin, "RAFT RESTORE BEGIN 1");
-    run((uint64_t)6 * SECOND_US);
-    expect_start(answer(admin), "-ERR", "BEGIN");
+Test(restore, is_malformed_in_an_older_log) {
+    replica_box_lower_level(&box.replicas, LEVEL_OF_RESTORE - 1);
     expect_malformed((struct source_entry){.step = SOURCE_RESTORE_BEGIN, .to = 1});
 }
 

@@ -39,9 +39,8 @@ static void read_locally(struct replica_config *config) {
 }
 
 /* The script is the oldest one, has only read so far, and is aging. */
-static void begin(uint32_t protocol, void (*configure)(struct replica_config *config)) {
+static void begin(void (*configure)(struct replica_config *config)) {
     replica_box_init(&box, NODES);
-    box.protocol = protocol;
     box.segment_size = 64 << 10;
     box.configure = configure;
     leader = replica_box_start(&box);
@@ -77,7 +76,7 @@ static void expect_newest(bool is_newest) {
 Test(script_uses, only_the_name_is_logged) {
     static const char *const reads[] = {READ, "EVALSHA " SHA " 0\r\n", "EVAL \"return 2\" 0\r\n",
                                         "EVAL_RO \"return 2\" 0\r\n"};
-    begin(LEVEL_OF_SCRIPT_USES, NULL);
+    begin(NULL);
     for (uint32_t i = 0; i < 2 * COUNT_OF(reads); i++) {
         uint64_t commands = statistics()->commands_applied;
         expect_newest(false);
@@ -91,20 +90,8 @@ Test(script_uses, only_the_name_is_logged) {
     }
 }
 
-Test(script_uses, an_older_cluster_runs_the_script_in_the_log) {
-    begin(LEVEL_OF_SCRIPT_USES - 1, NULL);
-    uint64_t commands = statistics()->commands_applied;
-    exchange(follower, READ, ":2\r\n");
-    expect_newest(true);
-    add_scripts(SCRIPTS_AGING_ADDITIONS);
-    exchange(follower, "EVALSHA " SHA " 0\r\n", ":2\r\n");
-    expect_newest(true);
-    cr_expect_eq(statistics()->commands_applied, commands + SCRIPTS_AGING_ADDITIONS + 2);
-    cr_expect_eq(statistics()->script_uses_proposed, 0);
-}
-
 Test(script_uses, all_nodes_together_cause_one_entry_which_is_replayed) {
-    begin(LEVEL_OF_SCRIPT_USES, NULL);
+    begin(NULL);
     for (uint32_t node = 1; node <= NODES; node++)
         box_client_send(&box, clients[node], READ READ);
     replica_box_run(&box, SECOND);
@@ -125,7 +112,7 @@ static void set_capacity(uint64_t bytes) {
 }
 
 Test(script_uses, full_disks_put_off_the_entry_but_not_the_read) {
-    begin(LEVEL_OF_SCRIPT_USES, NULL);
+    begin(NULL);
     set_capacity(1);
     struct box_client *filler = replica_box_client(&box, leader);
     char request[1024];
@@ -144,7 +131,7 @@ Test(script_uses, full_disks_put_off_the_entry_but_not_the_read) {
 }
 
 Test(script_uses, a_node_without_a_leader_reports_later) {
-    begin(LEVEL_OF_SCRIPT_USES, read_locally);
+    begin(read_locally);
     box.cut[follower] = true;
     replica_box_run(&box, 5 * SECOND);
     exchange(follower, READ, ":2\r\n");
@@ -155,7 +142,7 @@ Test(script_uses, a_node_without_a_leader_reports_later) {
 }
 
 Test(script_uses, a_run_in_the_log_makes_the_entry_needless) {
-    begin(LEVEL_OF_SCRIPT_USES, NULL);
+    begin(NULL);
     struct storages *storages = replica_storages(box.replicas[leader]);
     const struct script *script = storages_find_script(storages, BYTES(SHA));
     storages_note_script_read(storages, script);
@@ -166,7 +153,7 @@ Test(script_uses, a_run_in_the_log_makes_the_entry_needless) {
 }
 
 Test(script_uses, an_entry_may_name_any_script) {
-    begin(LEVEL_OF_SCRIPT_USES, NULL);
+    begin(NULL);
     exchange(leader, "SCRIPT LOAD return(7)\r\n",
              "$40\r\nbc70ae583496ef68242126e5f723b4224435af02\r\n");
     (void)replica_propose(box.replicas[leader], REPLICA_ENTRY_SCRIPT_USES,

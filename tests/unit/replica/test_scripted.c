@@ -148,12 +148,12 @@ Test(scripted, stands_in_the_snapshot) {
     replica_box_clear(&box);
 }
 
-/* Older nodes, and the logs that they wrote, know neither eviction of scripts nor MEMORY USAGE. */
+/* Old logs have neither eviction of scripts nor MEMORY USAGE. */
 Test(scripted, keeps_the_rules_of_level_7) {
     struct replica_box box;
     replica_box_init(&box, 1);
-    box.protocol = LEVEL_OF_LIMITS;
     replica_box_start(&box);
+    replica_box_lower_level(&box, LEVEL_OF_LIMITS);
     for (uint32_t i = 0; i <= SCRIPTS_EVICTABLE_MAX; i++) {
         char eval[64];
         snprintf(eval, sizeof(eval), "EVAL \"return 1 -- %u\" 0\r\n", i);

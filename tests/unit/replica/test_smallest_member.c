@@ -69,25 +69,18 @@ Test(smallest_member, logs_only_large_changes) {
     end();
 }
 
-/* An older member could not read the longer entry. */
-Test(smallest_member, logs_untouched_pages_only_from_their_level_on) {
-    for (uint32_t level = LEVEL_OF_UNTOUCHED_PAGES - 1; level <= LEVEL_OF_UNTOUCHED_PAGES;
-         level++) {
-        replica_box_init(&box, 3);
-        box.protocol = level;
-        leader = replica_box_start(&box);
-        small = leader % 3 + 1;
-        other = small % 3 + 1;
-        replica_box_run(&box, 1000 * MS);
-        report(leader, LARGE_MB, 0);
-        struct replica_process process = {200 * MB, 100 * MB, .untouched_bytes = 20 * MB};
-        replica_report_process(box.replicas[small], &process, replica_box_moment(&box, small));
-        replica_box_run(&box, 100 * MS);
-        cr_expect_eq(meter_of(other)->limit.node, small);
-        cr_expect_eq(meter_of(other)->limit.untouched_bytes,
-                     level == LEVEL_OF_UNTOUCHED_PAGES ? 20 * MB : 0);
-        end();
-    }
+Test(smallest_member, logs_untouched_pages) {
+    leader = replica_box_begin(&box, 3);
+    small = leader % 3 + 1;
+    other = small % 3 + 1;
+    replica_box_run(&box, 1000 * MS);
+    report(leader, LARGE_MB, 0);
+    struct replica_process process = {200 * MB, 100 * MB, .untouched_bytes = 20 * MB};
+    replica_report_process(box.replicas[small], &process, replica_box_moment(&box, small));
+    replica_box_run(&box, 100 * MS);
+    cr_expect_eq(meter_of(other)->limit.node, small);
+    cr_expect_eq(meter_of(other)->limit.untouched_bytes, 20 * MB);
+    end();
 }
 
 /* The leader has the least capacity at the moment. The other member's limit is 10 MB higher. */
@@ -155,16 +148,6 @@ Test(smallest_member, stays_in_force_while_that_member_is_down) {
     (void)replica_box_change(&box, other, &removal);
     report(replica_box_leader(&box), LARGE_MB, 60);
     cr_expect_eq(logged_room(), (LARGE_MB - 60ull) * MB);
-    end();
-}
-
-Test(smallest_member, is_not_logged_below_its_level) {
-    replica_box_init(&box, 3);
-    box.protocol = LEVEL_OF_MEMORY - 1;
-    other = leader = replica_box_start(&box);
-    replica_box_run(&box, 1000 * MS);
-    report(leader, SMALL_MB, 0);
-    cr_expect_eq(meter_of(leader)->limit.node, 0);
     end();
 }
 

@@ -7,6 +7,7 @@
 #include "src/replica/consensus/consensus_internal.h"
 #include "src/replica/source/source_apply.h"
 #include "src/replica/source/source_replies.h"
+#include "src/replica/state/replica_internal.h"
 #include "src/replica/state/source_entry.h"
 #include "storages/core/effects/effects.h"
 #include "storages/core/keyspace/state.h"
@@ -109,12 +110,16 @@ Test(source, connects_only_after_the_first_settings_and_the_feature_level) {
     cr_expect_eq(output->size, 0);
 
     /* As after a first snapshot that names a source. */
-    struct storages *storages = replica_storages(box.replicas.replicas[1]);
+    struct replica *replica = box.replicas.replicas[1];
+    struct storages *storages = replica->storages;
+    uint64_t origin = replica->proposer.origin;
     box.settings.awaits_bootstrap = false;
     storages->level = LEVEL_RELEASED;
+    replica->proposer.origin = 0;
     source_link_tend(box.link, &box.settings, replica_box_moment(&box.replicas, 1));
     cr_expect_eq(output->size, 0);
     storages->level = LEVEL_NEWEST;
+    replica->proposer.origin = origin;
     source_link_tend(box.link, &box.settings, replica_box_moment(&box.replicas, 1));
     cr_expect_gt(output->size, 0);
 }
@@ -770,15 +775,6 @@ Test(source, the_lag_is_unknown_on_a_partitioned_node) {
     source_box_run(&box, 2 * second_us);
     cr_expect_eq(lag(2), 8);
     cr_expect_eq(lag(3), -1);
-}
-
-Test(source, the_offset_is_not_reported_below_its_level) {
-    source_box_clear(&box);
-    source_box_begin_at_level(&box, LEVEL_OF_SOURCE_LAG - 1);
-    synchronize();
-    uint64_t index = replica_applied_index(box.replicas.replicas[1]);
-    answer_probe(SOURCE_BOX_ID, 108);
-    cr_expect_eq(replica_applied_index(box.replicas.replicas[1]), index);
 }
 
 /* --- cut-over --------------------------------------------------------------------------------- */

@@ -25,18 +25,13 @@ static struct replica_box box;
 static uint32_t leader;
 static struct box_client *worker, *other; /* on a follower, and on the leader */
 
-static void begin_at(uint32_t level) {
+static void begin(void) {
     replica_box_init(&box, 3);
-    box.protocol = level;
     command_registry_add(box.registry, &family);
     leader = replica_box_start(&box);
     worker = replica_box_client(&box, leader % 3 + 1);
     other = replica_box_client(&box, leader);
     replica_box_run(&box, 1000 * MS);
-}
-
-static void begin(void) {
-    begin_at(LEVEL_NEWEST);
 }
 
 static void end(void) {
@@ -73,11 +68,6 @@ static void expect_batches(uint64_t batches) {
 
 Test(speculation, pops_that_find_elements_share_a_batch, .init = begin, .fini = end) {
     expect_batches(1);
-}
-
-Test(speculation, needs_its_feature_level, .fini = end) {
-    begin_at(LEVEL_OF_SPECULATION - 1);
-    expect_batches(3);
 }
 
 Test(speculation, is_on_under_a_servers_default_output_limit, .init = begin, .fini = end) {

@@ -309,16 +309,6 @@ Test(stalled_disk, an_entry_that_reaches_no_follower_is_an_outage, .init = begin
     cr_expect_eq(replica_outage(box.replicas[leader]), OUTAGE_NONE);
 }
 
-Test(stalled_disk, older_members_get_no_reports, .fini = end) {
-    replica_box_init(&box, 3);
-    box.protocol = LEVEL_OF_DISK_STATE - 1;
-    start();
-    hang(1u << first, leader);
-    replica_box_run(&box, 5 * SECOND);
-    cr_expect_eq(replica_outage(box.replicas[first]), OUTAGE_OWN_DISK);
-    cr_expect_eq(replica_disk_report(box.replicas[leader], first).state, DISK_STATE_UNKNOWN);
-}
-
 Test(stalled_disk, a_malformed_report_is_refused, .init = begin, .fini = end) {
     const struct bytes bodies[] = {BYTES(""), BYTES("\3"),
                                    BYTES("\4\0"

@@ -429,17 +429,17 @@ Test(time, a_leader_whose_machine_may_have_been_paused_has_no_lease, .fini = end
 
 Test(time, the_level_waits_for_the_oldest_member, .fini = end) {
     replica_box_init(&box, 3);
-    box.protocol = LEVEL_RELEASED;
+    box.protocol = LEVEL_FLOOR;
     replica_box_start(&box);
     for (uint32_t node = 1; node <= 3; node++) { /* one after the other */
         for (uint32_t i = 1; i <= 3; i++)
-            cr_expect_eq(storages_level(replica_storages(box.replicas[i])), LEVEL_RELEASED);
+            cr_expect_eq(storages_level(replica_storages(box.replicas[i])), LEVEL_FLOOR);
         replica_box_kill(&box, node);
         box.protocol = LEVEL_NEWEST;
         replica_box_boot(&box, node);
         for (uint32_t other = node + 1; other <= 3; other++) {
-            replica_peer_speaks(box.replicas[node], other, LEVEL_RELEASED);
-            replica_peer_speaks(box.replicas[other], node, LEVEL_RELEASED);
+            replica_peer_speaks(box.replicas[node], other, LEVEL_FLOOR);
+            replica_peer_speaks(box.replicas[other], node, LEVEL_FLOOR);
         }
         cr_assert(replica_box_settle(&box));
         expect(node, "SET key v EX 100\r\n", "+OK\r\n");
@@ -451,48 +451,8 @@ Test(time, the_level_waits_for_the_oldest_member, .fini = end) {
     cr_expect(left_s <= 100 && left_s > 90, "%lld s", left_s);
 }
 
-/* What each node hears the others speak. */
-static void all_speak(uint32_t level) {
-    for (uint32_t node = 1; node <= 3; node++)
-        for (uint32_t other = 1; other <= 3; other++)
-            if (other != node) replica_peer_speaks(box.replicas[node], other, level);
-}
-
-/* Found by the simulator. At the first release's level log time is the leader's wall clock. A
- * leader raises the level, is ahead from then on, and dies: the next one applies all that. */
-Test(time, it_does_not_stand_still_when_the_level_rises_under_a_new_leader, .fini = end) {
-    replica_box_init(&box, 3);
-    replica_box_boot_all(&box);
-    all_speak(LEVEL_RELEASED);
-    cr_assert(replica_box_settle(&box));
-    uint32_t old = replica_box_leader(&box), next = old % 3 + 1;
-    struct box_client *client = replica_box_client(&box, old);
-    struct raft *leader = replica_raft(box.replicas[old]),
-                *other = replica_raft(box.replicas[next]);
-    uint64_t last = raft_last_index(leader);
-    all_speak(LEVEL_NEWEST);
-    while (raft_last_index(leader) == last)
-        replica_box_run(&box, 20);
-    box.ahead_ms[old] = 450; /* More is not followed at once. */
-    box_client_send(&box, client, "INCR n\r\n");
-    for (int i = 0; raft_last_index(other) < last + 2; i++) {
-        cr_assert_lt(i, 1000);
-        replica_box_run(&box, 20);
-    }
-    cr_assert_leq(raft_commit_index(other), last, "the entries were committed before");
-    box_client_close(&box, client);
-    replica_box_kill(&box, old);
-    step_clocks(-HOUR_MS); /* Those that are left say nothing of it. */
-    cr_assert(replica_box_settle(&box));
-    struct replica *replica = box.replicas[replica_box_leader(&box)];
-    cr_expect_eq(storages_level(replica_storages(replica)), LEVEL_NEWEST);
-    int64_t before_ms = replica_log_ms(replica);
-    replica_box_run(&box, SECOND / 5);
-    cr_expect_geq(replica_log_ms(replica), before_ms + 199);
-}
-
-static void speak_as_released(struct replica_config *config) {
-    config->protocol = LEVEL_RELEASED;
+static void limit_to_floor(struct replica_config *config) {
+    config->protocol = LEVEL_FLOOR;
 }
 
 /* From its log, and from its snapshot. */
@@ -501,7 +461,7 @@ Test(time, a_node_that_is_set_back_below_the_level_takes_no_part, .fini = end) {
     for (int with_snapshot = 0; with_snapshot < 2; with_snapshot++) {
         if (with_snapshot) cr_assert(replica_box_snapshot(&box, 1));
         replica_box_kill(&box, 1);
-        box.configure = speak_as_released;
+        box.configure = limit_to_floor;
         replica_box_boot(&box, 1);
         replica_box_run(&box, SECOND);
         cr_expect_eq(replica_state(box.replicas[1]), REPLICA_DAMAGED);

@@ -378,15 +378,6 @@ Test(watch, a_refused_transaction_leaves_no_local_commands_behind, .fini = end) 
     box_client_close(&box, client);
 }
 
-Test(watch, conditions_get_the_old_error_below_level_9, .fini = end) {
-    replica_box_init(&box, 3);
-    box.protocol = LEVEL_OF_PARITY;
-    struct box_client *client = replica_box_client(&box, replica_box_start(&box));
-    send(client, "MULTI\r\nSET mine 1\r\nEXEC NX k\r\nEXISTS mine\r\n",
-         "+OK\r\n+QUEUED\r\n" BAD_ARGUMENTS ":0\r\n");
-    box_client_close(&box, client);
-}
-
 Test(watch, conditions_are_refused_while_the_log_is_read, .fini = end) {
     begin(1);
     replica_box_kill(&box, 1);

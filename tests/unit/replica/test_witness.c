@@ -521,13 +521,6 @@ Test(witness, does_not_stop_for_the_former_role_of_a_node, .init = begin, .fini 
     cr_expect_eq(replica_box_leader(&box), WITNESS);
 }
 
-Test(witness, refuses_to_run_beside_an_older_node, .init = begin, .fini = end) {
-    cr_expect_not(replica_role_is_rejected(box.replicas[WITNESS]));
-    replica_peer_speaks(box.replicas[WITNESS], 1, LEVEL_OF_WITNESSES - 1);
-    expect_trouble(WITNESS, "node 1 supports only 15");
-    cr_expect(replica_role_is_rejected(box.replicas[WITNESS]));
-}
-
 Test(witness, learns_whether_the_cluster_restricts_its_clients, .init = begin, .fini = end) {
     run(SECOND_US);
     cr_expect_eq(replica_cluster_access(box.replicas[WITNESS]), CLUSTER_ACCESS_OPEN);

@@ -310,14 +310,6 @@ Test(all_keys, a_flush_spares_a_group_that_joins_and_keys_that_are_unclaimed) {
     EXPECT(ask(B, "KEYS *"), "*1 $6 {a}own");
 }
 
-Test(all_keys, a_flush_is_refused_while_a_shard_is_older) {
-    shard_box_begin_older(&box, 2, 1, B);
-    shard_box_meet_all(&box);
-    EXPECT(ask(A, "SET k 1"), "+OK");
-    expect_prefix(ask(A, "FLUSHALL"), "-ERR a shard has a node that is older than 0.20");
-    EXPECT(ask(A, "DBSIZE"), ":1");
-}
-
 /* --- scripts ---------------------------------------------------------------------------------- */
 
 #define EVAL "EVAL \"" COUNT_SCRIPT "\" 1 "

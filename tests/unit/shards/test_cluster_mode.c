@@ -42,10 +42,11 @@ static const struct command_family client_family = {client_commands, COUNT_OF(cl
 static void begin_at(uint32_t level) {
     replica_box_init(&box, NODES);
     command_registry_add(box.registry, &client_family);
-    box.protocol = level;
+    if (level >= LEVEL_FLOOR) box.protocol = level;
     box.segment_size = 4096;
     replica_box_start(&box);
     replica_box_run(&box, SECOND);
+    if (level < LEVEL_FLOOR) replica_box_lower_level(&box, level);
     leader = replica_box_leader(&box);
     follower = leader % NODES + 1;
     admin = replica_box_client(&box, leader);
@@ -133,12 +134,6 @@ Test(cluster_mode, applies_its_rules_on_every_node) {
 
 /* --- turning it on ---------------------------------------------------------------------------- */
 
-Test(cluster_mode, needs_its_feature_level) {
-    begin_at(LEVEL_OF_SLOTS - 1);
-    exchange(admin, ON, "-ERR cluster-enabled is not known to all nodes yet\r\n");
-    end();
-}
-
 Test(cluster_mode, is_refused_while_another_database_is_in_use) {
     begin();
     struct box_client *client = connect_to(follower, 5);
@@ -196,7 +191,7 @@ static void give_back_to_another_database(uint32_t level) {
 }
 
 Test(cluster_mode, keeps_an_element_that_is_given_back_to_another_database) {
-    give_back_to_another_database(LEVEL_OF_WHOLE_DATABASES - 1);
+    give_back_to_another_database(LEVEL_FLOOR);
     give_back_to_another_database(LEVEL_NEWEST);
 }
 
@@ -461,9 +456,6 @@ static void switch_at_random(uint64_t seed) {
         box_client_send(&box, writers[node], "MULTI\r\nINCR a\r\nINCR b\r\nEXEC\r\n");
         tally.sent++;
         replica_box_run(&box, random_below(&random, 2 * MS));
-        for (node = 1; node <= NODES; node++)
-            cr_assert_not(is_on(node) && storages_has_keys_from(storages_of(node), 1), "seed %llu",
-                          (unsigned long long)seed);
         if (step % 100 == 50) cr_assert(replica_box_snapshot(&box, replica_box_leader(&box)));
         if (step % 100 != 99) continue;
         node = replica_box_leader(&box);
@@ -490,7 +482,7 @@ static void switch_at_random(uint64_t seed) {
 
 Test(cluster_mode, keeps_transactions_whole_through_switches_and_crashes) {
     for (uint64_t seed = 1; seed <= 5; seed++) {
-        begin_with_one_database();
+        begin();
         box_client_close(&box, admin);
         admin = NULL;
         switch_at_random(seed);

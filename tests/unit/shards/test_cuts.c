@@ -208,18 +208,6 @@ Test(cuts, never_have_a_flush_in_only_some_files, .init = begin_small, .fini = e
     box_client_close(&box.groups[A], client);
 }
 
-Test(cuts, are_refused_with_an_older_shard, .fini = end) {
-    shard_box_begin_older(&box, 2, 1, B);
-    box.drive = drive;
-    shard_box_meet_all(&box);
-    start_on(shard_box_replica(&box, A));
-    EXPECT(finish(), "is below feature level 19: upgrade all its nodes");
-    box.is_cut[B] = true; /* A release before 0.19 does not answer. */
-    start_on(shard_box_replica(&box, A));
-    EXPECT(finish(), "is below feature level 19: upgrade all its nodes");
-    cr_expect_eq(cuts_in(A)->number, 0);
-}
-
 Test(cuts, without_files_need_a_history, .init = begin_small, .fini = end) {
     coordinator = shard_box_replica(&box, A);
     cr_assert(replica_cut_begin(coordinator, false));

@@ -174,13 +174,6 @@ Test(admission, a_group_without_other_shards_runs_any_transaction_of_one_slot, .
            "+OK +QUEUED +QUEUED +QUEUED *3 :0 $-1 *3 $11 unsubscribe $1 x :0");
 }
 
-Test(admission, a_shard_below_level_20_has_no_gateway, .fini = end) {
-    shard_box_begin_older(&box, 2, 1, B);
-    shard_box_meet_all(&box);
-    EXPECT(ask(connect_to(B, true), "SET b 1\r\n"),
-           "-CLUSTERDOWN this node cannot run this command on another shard's key: not executed");
-}
-
 Test(admission, a_node_that_loads_a_snapshot_forwards_nothing, .fini = end) {
     static char value[16 * KIB];
     begin(3);

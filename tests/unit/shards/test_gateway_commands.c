@@ -275,14 +275,12 @@ Test(commands, a_script_that_is_too_large_ends_the_connection_also_beside_a_sile
 }
 
 Test(commands, scripts_are_not_sought_on_a_shard_with_other_users) {
-    shard_box_begin_older(&box, 2, 1, B);
+    shard_box_begin_apart(&box, 2, 1, B);
     shard_box_meet_all(&box);
     EXPECT(ask(connect_to(B, false), "RAFT USER bob allchannels on\r\n"), "+OK");
     box_client_close(&box.groups[B], clients[0].box);
     clients[0].box = NULL;
-    box.groups[B].protocol = LEVEL_NEWEST;
-    replica_box_kill(&box.groups[B], 1);
-    replica_box_boot(&box.groups[B], 1);
+    shard_box_end_apart(&box, B);
     shard_box_run(&box, 3 * SECOND);
     struct client *client = connect_to(A, true);
     replica_of(client)->config.unsealed_wait_us = SECOND;
@@ -290,19 +288,6 @@ Test(commands, scripts_are_not_sought_on_a_shard_with_other_users) {
     EXPECT(ask(client, "SCRIPT EXISTS " SHA "\r\n"), "*1 :0");
     cr_expect_eq(replica_gateway_figures(replica_of(client)).returned, 0);
     EXPECT(ask(client, "SCRIPT FLUSH\r\n"), INCOMPLETE);
-}
-
-Test(commands, scripts_are_not_sought_on_a_shard_below_level_20) {
-    shard_box_begin_older(&box, 2, 1, B);
-    shard_box_meet_all(&box);
-    box.groups[B].protocol = LEVEL_OF_REMOTE_ORIGINS - 1;
-    replica_box_kill(&box.groups[B], 1);
-    replica_box_boot(&box.groups[B], 1);
-    shard_box_run(&box, 3 * SECOND);
-    EXPECT(call(B, "SCRIPT", "LOAD", "return(7)"), "$40 " SHA);
-    uint64_t began_us = box.groups[A].now_us;
-    EXPECT(ask(connect_to(A, true), "SCRIPT EXISTS " SHA "\r\n"), "*1 :0");
-    cr_expect_lt(box.groups[A].now_us - began_us, 100 * MS, "it does not wait for that shard");
 }
 
 /* --- the end of cluster mode ------------------------------------------------------------------ */

@@ -300,12 +300,6 @@ Test(subscribers, a_shard_that_is_forced_out_during_a_handover_ends_all_subscrip
     cr_expect_eq(sharded_channels(C), 0);
 }
 
-Test(subscribers, an_older_shard_serves_them_without_its_gateway) {
-    shard_box_begin_older(&box, 2, 1, A);
-    shard_box_meet_all(&box);
-    expect_message_on_b(A, subscribe(A, "b"));
-}
-
 Test(subscribers, wait_until_a_restarted_node_has_its_gateway) {
     begin(1);
     set_setting(A, "notify-keyspace-events", EVENTS_BY_NAME | EVENT_STRING);

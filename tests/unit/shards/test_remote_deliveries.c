@@ -73,19 +73,6 @@ static void limit_results(void) {
 
 /* --- pops ------------------------------------------------------------------------------------- */
 
-Test(remote_deliveries, an_older_shard_keeps_the_former_limit) {
-    shard_box_begin_older(&box, 3, 1, C);
-    shard_box_meet_all(&box);
-    move(A, B, "b");
-    shard_box_run(&box, 1100 * MS);
-    store("RPUSH", 3 * MB);
-    report(B, TIGHT_BYTES);
-    struct client *client = connect_to(A, true);
-    cr_expect_not_null(strstr(ask(client, "BLPOP b 0\r\n"), "-OOM command not allowed"));
-    send_text(client, "LPOP b\r\n");
-    expect_large(client, 3 * MB);
-}
-
 Test(remote_deliveries, a_refused_unit_waits_for_memory) {
     static const char *const units[] = {
         "LPOP b\r\n",
@@ -317,7 +304,6 @@ Test(remote_deliveries, a_node_without_results_keeps_the_class_that_its_leader_r
     struct replica *replica = shard_box_replica(&box, B);
     cr_assert_null(replica->remote);
     replica->free_memory.waiter_class = gateway_room_class(6 * MB);
-    replica->free_memory.has_new_gateways = true;
     cr_expect_eq(results_waiter_class(replica, 0), gateway_room_class(6 * MB));
 }
 

@@ -396,7 +396,7 @@ Test(origins, a_member_is_served_outside_cluster_mode) {
     struct replica_packet *answer = remote_next_loopback(target());
     show_results(bytes_slice(buffer_bytes(&answer->head), 2 + 3 * sizeof(uint64_t), SIZE_MAX));
     EXPECT(results(), "*0 *2 $1 0 *1 $1 k");
-    cr_expect_eq(replica_packet_protocol(answer), LEVEL_OF_REMOTE_ORIGINS);
+    cr_expect_eq(replica_packet_protocol(answer), LEVEL_FLOOR);
     replica_packet_destroy(answer);
     buffer_clear(&message);
 }

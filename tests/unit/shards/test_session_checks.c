@@ -65,29 +65,6 @@ Test(session_checks, a_transaction_may_flush_a_group_that_is_no_shard) {
            "+OK +OK +QUEUED +QUEUED *2 :1 +OK :0");
 }
 
-Test(session_checks, an_older_shard_checks_a_standalone_client_like_a_cluster_client) {
-    static const char *const cases[][2] = {
-        {"WATCH a\r\nMULTI\r\nSET a 1\r\nEXEC\r\n", "+OK +OK +QUEUED *1 +OK"},
-        {"MSET a 2 {a}2 2\r\nEXISTS a {a}2\r\n", "+OK :2"},
-        {"MSET a 3 c 3\r\n", CROSSSLOT},
-        {"DBSIZE\r\nMULTI\r\nFLUSHALL\r\nEXEC\r\nDBSIZE\r\n", ":2 +OK +QUEUED *1 +OK :0"},
-    };
-    shard_box_begin_older(&box, 2, 1, A);
-    shard_box_meet_all(&box);
-    struct client *client = connect_to(A, true);
-    for (size_t i = 0; i < COUNT_OF(cases); i++)
-        EXPECT(ask(client, cases[i][0]), cases[i][1]);
-    client->box->session->db = 1;
-    EXPECT(ask(client, "SET a 1\r\n"), "-" REPLY_OTHER_DATABASE);
-    client->box->session->db = 0;
-
-    /* It would not follow the redirection of a node that stops. */
-    static const struct shard_member successor = {.host = "next", .port = 7000};
-    replica_redirect_clients(replica_of(client), &successor, replica_box_moment(&box.groups[A], 1));
-    EXPECT(ask(client, "INCR a\r\n"), ":1");
-    EXPECT(ask(connect_to(A, false), "INCR a\r\n"), "-MOVED 15495 next:7000");
-}
-
 Test(session_checks, a_split_command_is_refused_if_its_group_has_joined_before_the_apply) {
     shard_box_begin(&box, 2, 3);
     struct client *client = connect_to(B, true);
@@ -357,4 +334,14 @@ Test(session_checks, the_observer_sees_an_exec_with_its_queued_commands) {
            "+OK +QUEUED +QUEUED *2 :1 :2 -ERR EXEC without MULTI");
     cr_expect(bytes_equal(buffer_bytes(&executions), BYTES("exec/3 with 2;")));
     buffer_clear(&executions);
+}
+
+/* It would not follow the redirection of a node that stops. */
+Test(session_checks, a_standalone_client_is_not_redirected_to_a_successor) {
+    shard_box_begin(&box, 1, 1);
+    struct client *client = connect_to(A, true);
+    static const struct shard_member successor = {.host = "next", .port = 7000};
+    replica_redirect_clients(replica_of(client), &successor, replica_box_moment(&box.groups[A], 1));
+    EXPECT(ask(client, "INCR a\r\n"), ":1");
+    EXPECT(ask(connect_to(A, false), "INCR a\r\n"), "-MOVED 15495 next:7000");
 }

@@ -70,15 +70,6 @@ Test(shard_balancing, figures_are_logged_only_when_they_change_noticeably) {
     shard_box_end(&box);
 }
 
-Test(shard_balancing, an_older_shard_is_a_reason_to_refuse) {
-    shard_box_begin_older(&box, 2, 1, B);
-    shard_box_meet_all(&box);
-    const char *reply = rebalance(A);
-    cr_expect(reply[0] == '-' && strstr(reply, "0.19") != NULL, "%s", reply);
-    cr_expect_str_eq(state_on(A), "none");
-    shard_box_end(&box);
-}
-
 Test(shard_balancing, a_goal_waits_for_an_operators_job) {
     shard_box_begin(&box, 3, 1);
     shard_box_meet_all(&box);

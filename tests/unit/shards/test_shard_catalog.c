@@ -332,19 +332,23 @@ Test(catalog, a_full_queue_refuses_and_the_rest_runs) {
     }
 }
 
-/* --- shards of older releases ----------------------------------------------------------------- */
+/* --- shards that have met before the catalog existed ------------------------------------------ */
 
-/* B is older, and joins first. */
+/* B has no catalog, and joins first. */
 static void begin_apart(void) {
-    shard_box_begin_older(&box, 3, 1, B);
+    shard_box_begin_apart(&box, 3, 1, B);
     shard_box_meet_all(&box);
 }
 
+/* Whether `seen_by` has logged a status of `group` from after its upgrade. */
+static bool knows_upgrade(uint32_t group, uint32_t seen_by) {
+    const struct shard_status *status = &record_of(group, seen_by)->status;
+    return status->catalog_hash != 0 || catalog_version_is_set(status->catalog_content);
+}
+
 static void upgrade(uint32_t group) {
-    box.groups[group].protocol = LEVEL_NEWEST;
-    replica_box_kill(&box.groups[group], 1);
-    replica_box_boot(&box.groups[group], 1);
-    AWAIT(record_of(group, A)->status.level == LEVEL_NEWEST);
+    shard_box_end_apart(&box, group);
+    AWAIT(knows_upgrade(group, A));
 }
 
 static const char *unify(uint32_t group) {
@@ -370,7 +374,6 @@ Test(catalog, equal_shards_share_it_after_the_upgrade) {
 Test(catalog, different_shards_stay_apart_until_they_are_unified) {
     begin_apart();
     EXPECT(ask(B, USER "bob allchannels on"), "+OK");
-    expect_prefix(unify(C), "-ERR a shard has a node that is older");
     upgrade(B);
     shard_box_run(&box, 3 * SECOND);
     EXPECT(ask(A, USER "ann allchannels on"), "+OK");
@@ -382,8 +385,8 @@ Test(catalog, different_shards_stay_apart_until_they_are_unified) {
     cr_expect(are_all_equal());
 }
 
-Test(catalog, an_older_group_joins_and_keeps_its_own) {
-    shard_box_begin_older(&box, 3, 1, C);
+Test(catalog, a_group_that_has_joined_without_it_keeps_its_own) {
+    shard_box_begin_apart(&box, 3, 1, C);
     shard_box_meet_all(&box);
     EXPECT(ask(B, USER "ann allchannels on"), "+OK");
     cr_expect(user_of(A, "ann") != NULL && user_of(C, "ann") == NULL);
@@ -401,9 +404,9 @@ Test(catalog, an_older_group_joins_and_keeps_its_own) {
     cr_expect(are_all_equal());
 }
 
-/* C is older when it joins, and B does not hear from it after that. */
+/* C joins without a catalog, and B does not hear from it after that. */
 static void begin_with_a_stale_status(void) {
-    shard_box_begin_older(&box, 3, 1, C);
+    shard_box_begin_apart(&box, 3, 1, C);
     shard_box_meet_all(&box);
     AWAIT(record_of(C, B)->status.is_known);
     box.unreachable[C] = 1u << B;
@@ -419,17 +422,16 @@ Test(catalog, a_change_waits_for_a_shard_that_has_adopted_it_unnoticed) {
 
 /* B gets the catalog from C, and still has A's status from before the upgrade. */
 Test(catalog, a_change_waits_for_the_first_home_after_slot_0_has_left_it) {
-    shard_box_begin_older(&box, 3, 1, A);
+    shard_box_begin_apart(&box, 3, 1, A);
     shard_box_meet_all(&box);
     AWAIT(record_of(A, B)->status.is_known);
     box.unreachable[A] = 1u << B;
     upgrade(A);
-    AWAIT(record_of(B, A)->status.level == LEVEL_NEWEST &&
-          record_of(C, A)->status.level == LEVEL_NEWEST);
+    AWAIT(knows_upgrade(B, A) && knows_upgrade(C, A));
     AWAIT(catalog_version_is_set(head_of(C)->version));
     shard_box_migrate(&box, A, C, (struct slot_range){0, 9});
     AWAIT(catalog_version_is_set(head_of(B)->version));
-    cr_assert_lt(record_of(A, B)->status.level, LEVEL_OF_CATALOG);
+    cr_assert_not(knows_upgrade(A, B));
     box.is_cut[A] = true;
     expect_prefix(ask(B, USER "ann allchannels on"), "-INCOMPLETE");
 }
@@ -445,7 +447,7 @@ Test(catalog, stays_shared_if_slot_0_moves_to_a_shard_that_has_adopted_it_unnoti
     cr_assert_not(record_of(C, B)->is_unreachable);
     expect_prefix(ask(B, USER "ann allchannels on"), "-TRYAGAIN the owner of slot 0");
     box.unreachable[C] = 0;
-    AWAIT(record_of(C, B)->status.level == LEVEL_NEWEST);
+    AWAIT(knows_upgrade(C, B));
     EXPECT(ask(B, USER "ann allchannels on"), "+OK");
     cr_expect(user_of(C, "ann") != NULL && are_all_equal());
 }

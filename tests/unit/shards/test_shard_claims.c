@@ -220,18 +220,6 @@ Test(claims, a_recovered_claimer_keeps_its_keys) {
     }
 }
 
-Test(claims, an_older_shard_redirects_to_the_holder_and_then_to_the_claimer) {
-    shard_box_begin_older(&box, 3, 1, C);
-    claim(A, "b", low, CLAIM_FIRST);
-    claim(B, "c", middle, 0);
-    join(C);
-    EXPECT(get(C, "c"), "-MOVED 7365 a:1");
-    EXPECT(get(A, "c"), NOT_SERVED);
-    AWAIT(is_served(B));
-    AWAIT(strcmp(get(C, "c"), "-MOVED 7365 b:1") == 0);
-    shard_box_end(&box);
-}
-
 Test(claims, a_claim_is_granted_by_two_holders) {
     shard_box_begin(&box, 4, 1);
     claim(A, "b", low, CLAIM_FIRST);

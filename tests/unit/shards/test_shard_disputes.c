@@ -19,8 +19,8 @@ static void end(void) {
 }
 
 /* Each group but A gets `slots` slots. */
-static void begin(uint32_t groups, uint16_t slots, uint32_t older) {
-    shard_box_begin_older(&box, groups, 1, older);
+static void begin(uint32_t groups, uint16_t slots) {
+    shard_box_begin(&box, groups, 1);
     shard_box_meet_all(&box);
     for (uint32_t group = B; group < groups; group++) {
         uint16_t first = (uint16_t)((group - 1) * slots);
@@ -80,8 +80,8 @@ static void expect_survivors(uint32_t survivors) {
     cr_expect(have_survived(survivors));
 }
 
-static void split_in_two(uint16_t slots_of_b, uint32_t older) {
-    begin(2, slots_of_b, older);
+static void split_in_two(uint16_t slots_of_b) {
+    begin(2, slots_of_b);
     EXPECT(SHARD_BOX_CALL(&box, B, BYTES("SET"), BYTES("b"), BYTES("1")), "+OK");
     partition(ONLY(A));
     force(A, B);
@@ -91,29 +91,20 @@ static void split_in_two(uint16_t slots_of_b, uint32_t older) {
 }
 
 Test(shard_disputes, of_two_shards_end_for_the_one_that_had_fewer_slots, .fini = end) {
-    split_in_two(10000, SHARD_BOX_GROUPS_MAX);
+    split_in_two(10000);
     expect_survivors(ONLY(B));
     EXPECT(SHARD_BOX_CALL(&box, B, BYTES("GET"), BYTES("b")), "$1 1");
 }
 
 Test(shard_disputes, of_equal_shards_are_decided_by_id_and_delete_no_key, .fini = end) {
-    split_in_two(SLOT_COUNT / 2, SHARD_BOX_GROUPS_MAX);
+    split_in_two(SLOT_COUNT / 2);
     expect_survivors(ONLY(A));
     cr_expect_eq(storages_db_size(replica_storages(shard_box_replica(&box, B)), 0), 1);
     cr_expect_eq(SHARD_BOX_CALL(&box, B, BYTES("GET"), BYTES("b"))[0], '-');
 }
 
-Test(shard_disputes, change_nothing_in_a_shard_below_level_19, .fini = end) {
-    split_in_two(SLOT_COUNT / 2, B);
-    uint64_t last_index = raft_last_index(shard_box_replica(&box, B)->raft);
-    uint64_t bytes = box.bytes_to[A];
-    shard_box_run(&box, 6 * SECOND);
-    cr_expect_eq(raft_last_index(shard_box_replica(&box, B)->raft), last_index);
-    cr_expect_eq(box.bytes_to[A], bytes);
-}
-
 Test(shard_disputes, are_won_by_the_side_with_more_shards, .fini = end) {
-    begin(3, 1024, SHARD_BOX_GROUPS_MAX);
+    begin(3, 1024);
     partition(ONLY(A));
     force(A, B);
     force(A, C);
@@ -124,7 +115,7 @@ Test(shard_disputes, are_won_by_the_side_with_more_shards, .fini = end) {
 }
 
 Test(shard_disputes, end_for_every_shard_of_the_losing_side, .fini = end) {
-    begin(4, 1024, SHARD_BOX_GROUPS_MAX);
+    begin(4, 1024);
     partition(ONLY(A) | ONLY(C));
     force(C, B);
     force(C, D);
@@ -136,7 +127,7 @@ Test(shard_disputes, end_for_every_shard_of_the_losing_side, .fini = end) {
 }
 
 Test(shard_disputes, are_decided_by_a_shard_that_hears_both, .fini = end) {
-    begin(3, 1024, SHARD_BOX_GROUPS_MAX);
+    begin(3, 1024);
     partition(ONLY(A));
     force(B, A);
     force(A, B);
@@ -151,7 +142,7 @@ Test(shard_disputes, are_decided_by_a_shard_that_hears_both, .fini = end) {
 
 /* A's reports to C end up at B, so only C's challenge can tell A where to ask. */
 Test(shard_disputes, end_if_the_shard_that_hears_both_has_new_addresses, .fini = end) {
-    begin(3, 1024, SHARD_BOX_GROUPS_MAX);
+    begin(3, 1024);
     partition(ONLY(A));
     force(B, A);
     force(A, B);
@@ -163,7 +154,7 @@ Test(shard_disputes, end_if_the_shard_that_hears_both_has_new_addresses, .fini =
 }
 
 Test(shard_disputes, are_lost_by_a_side_that_waits_for_a_shard_that_is_down, .fini = end) {
-    begin(3, 1024, SHARD_BOX_GROUPS_MAX);
+    begin(3, 1024);
     box.is_cut[C] = true;
     partition(ONLY(A));
     force(A, B);
@@ -177,7 +168,7 @@ Test(shard_disputes, are_lost_by_a_side_that_waits_for_a_shard_that_is_down, .fi
 }
 
 Test(shard_disputes, are_not_lost_because_of_a_later_loss_of_another_shard, .fini = end) {
-    begin(4, 1024, SHARD_BOX_GROUPS_MAX);
+    begin(4, 1024);
     partition(ONLY(B));
     force(A, B);
     force(B, A);
@@ -195,8 +186,8 @@ Test(shard_disputes, are_not_lost_because_of_a_later_loss_of_another_shard, .fin
 }
 
 /* C believes A, and D believes B. Then they exchange their reports. */
-static void make_a_cycle(uint32_t groups, uint32_t older) {
-    begin(groups, 1024, older);
+static void make_a_cycle(uint32_t groups) {
+    begin(groups, 1024);
     partition(ONLY(A) | ONLY(C));
     force(A, B);
     force(B, A);
@@ -205,18 +196,12 @@ static void make_a_cycle(uint32_t groups, uint32_t older) {
 }
 
 Test(shard_disputes, leave_the_slots_of_a_cycle_of_heirs_to_a_remaining_shard, .fini = end) {
-    make_a_cycle(4, SHARD_BOX_GROUPS_MAX);
+    make_a_cycle(4);
     expect_survivors(ONLY(C) | ONLY(D));
-}
-
-Test(shard_disputes, need_only_one_remaining_shard_at_level_19, .fini = end) {
-    make_a_cycle(4, C);
-    expect_survivors(ONLY(C) | ONLY(D));
-    cr_expect_eq(slots_of(C), 1024);
 }
 
 Test(shard_disputes, find_another_heir_if_the_one_of_a_cycle_is_lost, .fini = end) {
-    begin(5, 1024, SHARD_BOX_GROUPS_MAX);
+    begin(5, 1024);
     box.is_cut[E] = true;
     partition(ONLY(A) | ONLY(C));
     force(A, B);
@@ -233,7 +218,7 @@ Test(shard_disputes, find_another_heir_if_the_one_of_a_cycle_is_lost, .fini = en
 }
 
 Test(shard_disputes, have_no_answer_to_an_answer, .fini = end) {
-    split_in_two(10000, SHARD_BOX_GROUPS_MAX);
+    split_in_two(10000);
     struct replica *loser = shard_box_replica(&box, A), *winner = shard_box_replica(&box, B);
     struct shard_id to = shards_own_id(winner);
     for (uint8_t asks = 0; asks <= 1; asks++) {
@@ -303,7 +288,7 @@ Test(shard_disputes, a_follower_without_a_leader_drops_a_challenge, .fini = end)
 /* --- a shard that has not learned of its removal ---------------------------------------------- */
 
 Test(removed_shard, cannot_write_or_begin_a_backup, .fini = end) {
-    begin(2, 1, SHARD_BOX_GROUPS_MAX);
+    begin(2, 1);
     box.unreachable[B] = ONLY(A);
     force(A, B);
     heal();

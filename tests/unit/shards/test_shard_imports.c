@@ -238,7 +238,7 @@ Test(shard_imports, a_key_that_was_given_is_not_evicted, .init = begin, .fini = 
 Test(shard_imports, slots_move_between_levels_in_both_directions, .fini = end) {
     shard_box_begin_older(&box, 2, 1, A);
     meet_and_fill();
-    cr_assert_eq(storages_level(shard_box_replica(&box, A)->storages), LEVEL_OF_SHARDS);
+    cr_assert_eq(storages_level(shard_box_replica(&box, A)->storages), LEVEL_FLOOR);
     cr_assert_eq(storages_level(shard_box_replica(&box, B)->storages), LEVEL_NEWEST);
     start(moving);
     expect_moved();

@@ -191,33 +191,6 @@ Test(joining, a_refused_join_is_reported_and_repeated_later) {
     EXPECT(claims_of(B)->problem, "");
 }
 
-/* A release before 0.19 sends no nonce, and the operator has used another name for its node. */
-Test(joining, a_shard_follows_only_a_redirection_from_the_port_that_it_asked) {
-    static const struct {
-        uint32_t group;
-        uint16_t port;
-        enum meet_progress progress;
-    } cases[] = {{B, 1, MEET_JOINED}, {C, 2, MEET_ANSWERED}, {B, 2, MEET_WAITING}};
-    shard_box_begin(&box, 3, 1);
-    EXPECT(shard_box_meet(&box, B, A), "+OK");
-    for (size_t i = 0; i < COUNT_OF(cases); i++) {
-        struct replica *replica = leader(cases[i].group);
-        struct shard_address own = {.host = {(char)('a' + cases[i].group)}, .port = 1};
-        struct shard_address alias = {.host = "z", .port = cases[i].port};
-        struct shard_id id = shards_own_id(replica);
-        uint64_t ticket = replica_meet_begin(replica, &alias);
-        shard_box_run(&box, MEET_ANSWER_LIFE_US);
-        struct bytes answer;
-        cr_assert_eq(replica_meet_poll(replica, ticket, &answer), MEET_WAITING);
-        shard_address_put(&at_a, shards_send_to(leader(A), &own, &id, MESSAGE_REDIRECT));
-        for (uint32_t ms = 0; ms < 50; ms++) {
-            (void)replica_meet_poll(replica, ticket, &answer);
-            shard_box_run(&box, MS);
-        }
-        cr_expect_eq(replica_meet_poll(replica, ticket, &answer), cases[i].progress, "case %zu", i);
-    }
-}
-
 /* The other shards still know how many messages it has relayed in this term. */
 Test(joining, messages_arrive_after_a_group_has_left_and_joined_again) {
     shard_box_begin(&box, 2, 1);
@@ -238,12 +211,10 @@ Test(joining, messages_arrive_after_a_group_has_left_and_joined_again) {
 
 /* --- the catalog ------------------------------------------------------------------------------ */
 
-static bool has_password;
-
 /* Like `requirepass` in a node's file before the log has it. */
 static bool requires_login(void *context) {
     (void)context;
-    return has_password;
+    return true;
 }
 
 static bool shares(uint32_t group) {
@@ -267,14 +238,6 @@ static void force(uint32_t group, uint32_t lost) {
            "+OK");
 }
 
-static void upgrade(uint32_t group, uint32_t level) {
-    box.groups[group].protocol = level;
-    replica_box_kill(&box.groups[group], 1);
-    replica_box_boot(&box.groups[group], 1);
-    box.groups[group].replicas[1]->config.shards.requires_login = requires_login;
-    AWAIT(storages_level(replica_storages(leader(group))) == level);
-}
-
 static uint32_t copies;
 
 static void count_copies(uint32_t group, struct bytes message) {
@@ -284,7 +247,6 @@ static void count_copies(uint32_t group, struct bytes message) {
 
 Test(sharing, a_password_that_the_log_lacks_keeps_the_shards_apart) {
     shard_box_begin(&box, 3, 1);
-    has_password = true;
     leader(A)->config.shards.requires_login = requires_login;
     EXPECT(shard_box_meet(&box, B, A),
            "-ERR that node's group requires a password, but this group admits clients without "
@@ -304,10 +266,8 @@ Test(sharing, a_password_that_the_log_lacks_keeps_the_shards_apart) {
 }
 
 Test(sharing, a_shard_with_such_a_password_is_not_invited) {
-    shard_box_begin_older(&box, 3, 1, C);
+    shard_box_begin_apart(&box, 3, 1, C);
     shard_box_meet_all(&box);
-    has_password = true;
-    upgrade(C, LEVEL_NEWEST);
     shard_box_run(&box, 2 * SECOND);
     cr_expect(shares(A) && !shares(C));
     force(A, C);
@@ -315,8 +275,8 @@ Test(sharing, a_shard_with_such_a_password_is_not_invited) {
     cr_expect_eq(catalog_invitation(shard_box_state(&box, A), index_of(C, A)), 0);
 }
 
-Test(sharing, begins_when_the_only_older_shard_is_forgotten) {
-    shard_box_begin_older(&box, 3, 1, B);
+Test(sharing, begins_when_the_only_shard_that_is_apart_is_forgotten) {
+    shard_box_begin_apart(&box, 3, 1, B);
     shard_box_meet_all(&box);
     shard_box_run(&box, 2 * SECOND);
     cr_expect_not(shares(A));
@@ -324,20 +284,11 @@ Test(sharing, begins_when_the_only_older_shard_is_forgotten) {
     AWAIT(shares(A) && shares(C));
 }
 
-Test(sharing, needs_no_invitation_from_a_home_of_level_19) {
-    shard_box_begin_older(&box, 2, 1, A);
-    shard_box_meet_all(&box);
-    upgrade(A, LEVEL_OF_CATALOG);
-    AWAIT(shares(A) && shares(B));
-    EXPECT(ask(connect_to(B, false), ADD_USER("ann")), "+OK");
-    cr_expect(has_user(A, "ann"));
-}
-
 Test(sharing, an_upgraded_home_adopts_an_equal_catalog) {
-    shard_box_begin_older(&box, 3, 1, C);
+    shard_box_begin_apart(&box, 3, 1, C);
     shard_box_meet_all(&box);
     shard_box_migrate(&box, A, C, low);
-    upgrade(C, LEVEL_NEWEST);
+    shard_box_end_apart(&box, C);
     AWAIT(shares(C));
     EXPECT(ask(connect_to(C, false), ADD_USER("ann")), "+OK");
     cr_expect(has_user(A, "ann") && has_user(B, "ann"));

@@ -361,63 +361,29 @@ Test(shard_messages, do_not_end_a_meeting_if_they_are_malformed, .init = begin, 
     struct bytes answer;
     uint64_t ticket = replica_meet_begin(leader(C), &address);
     cr_assert_eq(replica_meet_poll(leader(C), ticket, &answer), MEET_WAITING);
-    (void)compose(A, C, MESSAGE_WELCOME);
-    cr_expect_eq(send(A), ERROR_MALFORMED);
-    (void)compose(A, C, MESSAGE_REDIRECT);
-    cr_expect_eq(send(A), ERROR_MALFORMED);
+    static const uint8_t kinds[] = {MESSAGE_WELCOME, MESSAGE_REDIRECT};
+    for (size_t i = 0; i < COUNT_OF(kinds); i++) {
+        struct buffer *out = compose(A, C, MESSAGE_MEET_ANSWER);
+        buffer_append_u64(out, leader(C)->shard_links->meeting.nonce);
+        wire_put_u8(out, kinds[i]);
+        cr_expect_eq(send(A), ERROR_MALFORMED);
+    }
     AWAIT(replica_meet_poll(leader(C), ticket, &answer) == MEET_ANSWERED);
 }
 
-/* The kind of A's answer to a MEET of release 0.12, which has no summary. */
-static uint8_t answer_to_an_old_meet(uint32_t from) {
-    wire_put_u8(compose(from, A, MESSAGE_MEET), 1);
-    cr_assert_eq(send(from), ERROR_NONE);
-    struct shard_message *answer = replica_next_shard_message(leader(A));
-    uint8_t kind = (uint8_t)answer->body.data[1];
-    shard_message_destroy(answer);
-    return kind;
+Test(shard_meet, is_malformed_without_a_summary_and_a_nonce, .init = begin, .fini = end) {
+    wire_put_u8(compose(C, A, MESSAGE_MEET), 1);
+    cr_expect_eq(send(C), ERROR_MALFORMED);
 }
 
-Test(shard_messages, of_release_0_12_join_only_an_open_cluster, .init = begin, .fini = end) {
-    cr_expect_eq(answer_to_an_old_meet(C), MESSAGE_WELCOME);
-    close_default_user(A);
-    cr_expect_eq(answer_to_an_old_meet(C), MESSAGE_REFUSAL);
-    cr_expect_eq(answer_to_an_old_meet(B), MESSAGE_WELCOME);
-}
-
-static enum meet_progress progress_after_an_old_welcome(uint32_t group) {
-    struct shard_address address = address_of(A);
-    struct bytes answer;
-    uint64_t ticket = replica_meet_begin(leader(group), &address);
-    cr_assert_eq(replica_meet_poll(leader(group), ticket, &answer), MEET_WAITING);
-    shard_message_destroy(replica_next_shard_message(leader(group)));
-    reports_write(leader(A), compose(A, group, MESSAGE_WELCOME));
-    cr_assert_eq(send(A), ERROR_NONE);
-    return replica_meet_poll(leader(group), ticket, &answer);
-}
-
-Test(shard_messages, of_release_0_12_welcome_only_a_protected_group, .init = begin, .fini = end) {
-    cr_expect_eq(progress_after_an_old_welcome(C), MEET_REFUSED);
-    cr_expect_neq(progress_after_an_old_welcome(B), MEET_REFUSED);
-    close_default_user(C);
-    cr_expect_eq(progress_after_an_old_welcome(C), MEET_ANSWERED);
-}
-
-/* C begins a MEET. Returns the answer of the node at `address`, which is not delivered. Without
- * `is_recent` that node behaves like release 0.18, which reads nothing after the summary. */
+/* C begins a MEET. Returns the answer of the node at `address`, which is not delivered. */
 static struct shard_message *hold_answer(uint32_t asked, struct shard_address address,
-                                         bool is_recent, uint64_t *ticket) {
+                                         uint64_t *ticket) {
     struct bytes answer;
     *ticket = replica_meet_begin(leader(C), &address);
     cr_assert_eq(replica_meet_poll(leader(C), *ticket, &answer), MEET_WAITING);
     struct shard_message *request = leader(C)->shard_links->first;
     request->to = address_of(asked);
-    if (!is_recent) {
-        struct buffer *old = compose(C, asked, MESSAGE_MEET);
-        wire_put_u8(old, 1);
-        group_summary_write(leader(C), old);
-        shard_message_destroy(replica_next_shard_message(leader(C)));
-    }
     cr_assert_eq(send(C), ERROR_NONE);
     return replica_next_shard_message(leader(asked));
 }
@@ -432,41 +398,21 @@ static enum meet_progress progress_after(struct shard_message *message, uint64_t
 }
 
 Test(shard_meet, ignores_a_late_answer_of_another_group, .init = begin, .fini = end) {
-    for (unsigned recent = 0; recent < 4; recent++) {
-        uint64_t ticket;
-        struct shard_message *late = hold_answer(A, address_of(A), recent & 1, &ticket);
-        struct shard_message *due = hold_answer(B, address_of(B), recent & 2, &ticket);
-        cr_expect_eq(progress_after(late, ticket), MEET_WAITING, "case %u", recent);
-        cr_expect_eq(progress_after(due, ticket), MEET_ANSWERED, "case %u", recent);
-    }
+    uint64_t ticket;
+    struct shard_message *late = hold_answer(A, address_of(A), &ticket);
+    struct shard_message *due = hold_answer(B, address_of(B), &ticket);
+    cr_expect_eq(progress_after(late, ticket), MEET_WAITING);
+    cr_expect_eq(progress_after(due, ticket), MEET_ANSWERED);
 }
 
 Test(shard_meet, ignores_a_late_refusal_of_the_same_group, .init = begin, .fini = end) {
     uint64_t ticket;
     close_default_user(A);
-    struct shard_message *late = hold_answer(A, address_of(A), true, &ticket);
+    struct shard_message *late = hold_answer(A, address_of(A), &ticket);
     close_default_user(C);
-    struct shard_message *due = hold_answer(A, address_of(A), true, &ticket);
+    struct shard_message *due = hold_answer(A, address_of(A), &ticket);
     cr_expect_eq(progress_after(late, ticket), MEET_WAITING);
     cr_expect_eq(progress_after(due, ticket), MEET_ANSWERED);
-}
-
-Test(shard_meet, accepts_an_older_node_under_another_name_if_no_answer_is_due, .init = begin,
-     .fini = end) {
-    struct shard_address alias = {.port = 1, .host = "alias"};
-    uint64_t ticket;
-    struct shard_message *answer = hold_answer(A, alias, false, &ticket);
-    cr_expect_eq(progress_after(answer, ticket), MEET_ANSWERED);
-    shard_message_destroy(hold_answer(B, address_of(B), false, &ticket));
-    for (int attempt = 0; attempt < 2; attempt++) {
-        answer = hold_answer(A, alias, false, &ticket);
-        cr_expect_eq(progress_after(answer, ticket), MEET_WAITING);
-    }
-    answer = hold_answer(A, alias, true, &ticket);
-    cr_expect_eq(progress_after(answer, ticket), MEET_ANSWERED);
-    shard_box_run(&box, MEET_ANSWER_LIFE_US);
-    answer = hold_answer(A, alias, false, &ticket);
-    cr_expect_eq(progress_after(answer, ticket), MEET_ANSWERED);
 }
 
 Test(shard_messages, cannot_confirm_more_bytes_than_a_step_has, .init = begin, .fini = end) {

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "src/replica/shards/shards_internal.h"
 #include "src/replica/state/replica_internal.h"
 #include "storages/core/keyspace/waiters.h"
 #include "storages/core/keyspace/whole_databases.h"
@@ -251,9 +252,11 @@ Test(whole_databases, keep_the_home_from_being_drained) {
     const char *reply = drain_home();
     cr_expect_not_null(strstr(reply, "has keys in a database above 0"), "%s", reply);
     EXPECT(ask_in(1, "FLUSHDB\r\n"), "+OK");
-    shard_box_replica(&box, A)->config.shards.pace_percent = 1;
+    struct shard_balancing *balancing = &shard_box_replica(&box, A)->shard_links->balancing;
+    balancing->entry_index = UINT64_MAX; /* The home plans nothing meanwhile. */
     EXPECT(drain_home(), "+OK");
     EXPECT(ask_in(1, "SET late 1\r\n"), "+OK");
+    balancing->entry_index = 0;
     EXPECT(await_goal(), "failed");
     cr_expect_not_null(strstr(view.reason, "has keys in a database above 0"), "%s", view.reason);
     EXPECT(ask_in(1, "GET late\r\n"), "$1 1");

@@ -127,7 +127,7 @@ def pack(directory, name):
 
 def unpack(name, directory):
     """Segments are mostly zeros, which become holes."""
-    zeros = bytes(1 << 18)
+    zeros = bytes(1 << 15)
     with tarfile.open(archive_path(name)) as archive:
         for entry in archive:
             path = os.path.join(directory, entry.name)

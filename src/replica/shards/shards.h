@@ -71,6 +71,6 @@ const struct shard_expectation *replica_shard_expectation(const struct replica *
  * makes progress, an empty text. */
 const char *replica_migration_obstacle(const struct replica *replica);
 
-/* False if the log lacks a password that this node has in its file. Another group that took
- * the users from this log would then be open. */
+/* False if the log lacks a password that this node has in its file. Another group that took the
+ * users from this log would then be open. */
 bool replica_may_share_catalog(struct replica *replica);

@@ -127,6 +127,28 @@ Test(halt, one_crash_is_no_reason_to_halt, .fini = end) {
     expect_reply(1, "GET poisoned\r\n", "$1\r\n1\r\n");
 }
 
+/* The decision follows the leader's LEVEL entry, which no halted node can apply. */
+Test(halt, a_command_of_a_log_below_the_floor_is_skipped, .fini = end) {
+    init_with(3);
+    box.segment_size = 64 << 10;
+    replica_box_start(&box);
+    replica_box_lower_level(&box, LEVEL_RELEASED);
+    for (uint32_t node = 1; node <= 3; node++)
+        cr_assert(replica_box_snapshot(&box, node));
+    commit_unapplied("SET before 1\r\nSET poisoned 1\r\nSET after 1\r\n");
+    for (uint32_t node = 1; node <= 3; node++)
+        crash(node, HALT_AFTER_CRASHES);
+    replica_box_boot(&box, 1);
+    replica_box_boot(&box, 2);
+    replica_box_run(&box, 3 * SECOND_US);
+    expect_halt(1, HALT_PROMISED, HALT_WAITS_FOR_MEMBER, 3);
+    cr_expect_eq(storages_level(replica_storages(box.replicas[1])), LEVEL_RELEASED);
+    replica_box_boot(&box, 3);
+    cr_assert(replica_box_settle(&box));
+    for (uint32_t node = 1; node <= 3; node++)
+        expect_skipped(node);
+}
+
 Test(halt, only_the_command_is_skipped_also_in_later_replays, .fini = end) {
     poison_all(3);
     for (int round = 0; round < 2; round++) {

@@ -22,7 +22,7 @@ def old_chart(work):
     """Unpacks the chart of the last release, and returns its path."""
     sources = work / old_releases.NEWEST
     if not sources.exists():
-        old_releases.unpack_sources(old_releases.NEWEST, sources)
+        old_releases.unpack_sources(sources)
     return sources / CHART.relative_to(ROOT)
 
 

@@ -341,7 +341,7 @@ def test_password_file_in_an_upgrade(directory):
     expect(start_with(b"\xef\xbb\xbfGate7\r\n"), "valid", "a new node")
     check("UTF-16" in start_with("Gate7".encode("utf-16")), "UTF-16")
     old = pathlib.Path(scope.directory(), "hamok-server")
-    old.symlink_to(old_releases.server(old_releases.NEWEST))
+    old.symlink_to(old_releases.server())
     with server("--dir", data, program=old) as connection:
         await_fact(lambda: connection.do("SET", "key", "value") == "+OK", "the server has loaded")
     check(all(changed in start_with(text) for text in (b"\xef\xbb\xbfGate7", b"Gate7\r\n")), "another password")

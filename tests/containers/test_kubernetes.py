@@ -118,7 +118,7 @@ def site():
 @pytest.fixture
 def old_release(site):
     """The server and the chart."""
-    return old_releases.server(old_releases.NEWEST), old_chart(site.work)
+    return old_releases.server(), old_chart(site.work)
 
 
 def cleaning_up(scenario):

@@ -24,21 +24,21 @@ MAY_COMPILE = pytest.mark.timeout(1800)
 
 
 @contextlib.contextmanager
-def skipping_if_unavailable(name):
+def skipping_if_unavailable():
     try:
         yield
     except released.Unavailable as reason:
-        pytest.skip(f"needs release {name}: {reason}")
+        pytest.skip(f"needs release {NEWEST}: {reason}")
 
 
-def server(name=NEWEST):
-    with skipping_if_unavailable(name):
-        return released.server(name, build.RELEASED)
+def server():
+    with skipping_if_unavailable():
+        return released.server(NEWEST, build.RELEASED)
 
 
-def unpack_sources(name, directory):
-    with skipping_if_unavailable(name):
-        released.unpack_sources(name, directory)
+def unpack_sources(directory):
+    with skipping_if_unavailable():
+        released.unpack_sources(NEWEST, directory)
 
 
 def held_at(level):

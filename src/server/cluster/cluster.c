@@ -171,7 +171,7 @@ static bool on_planned(void *context, const struct identity *identity,
                        const struct bootstrap_plan *plans) {
     struct server *server = context;
     struct founding_wait *wait = server->founding_wait;
-    if (plans != NULL && !bootstrap_plans_have_data_node(plans, identity->member_count))
+    if (!bootstrap_plans_have_data_node(plans, identity->member_count))
         buffer_append_format(wait->error, "all nodes in --cluster are witnesses: start at least "
                                           "one with raft-role data");
     else if (bootstrap_store(server, identity, plans, wait->error))

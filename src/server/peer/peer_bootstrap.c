@@ -44,10 +44,6 @@ static void set_timer(struct link *link, double seconds) {
     ev_timer_start(link->peers->config.loop, &link->timer);
 }
 
-static bool is_witness(const struct peers *peers) {
-    return peers->config.plan != NULL && peers->config.plan->is_of_witness;
-}
-
 void await_question(struct link *link) {
     set_timer(link, question_seconds);
 }
@@ -60,7 +56,7 @@ static void ask_to_join(struct link *link) {
     const struct founding_address *via = &peers->config.list[link->position];
     struct joining_question question = {.self = {.port = peers->config.own.port},
                                         .via_port = via->port,
-                                        .is_witness = is_witness(peers)};
+                                        .is_witness = peers->config.plan->is_of_witness};
     question.replaces_lost = CONFIG_IS_ON(peers->config.directives, RAFT_REPLACE_LOST);
     memcpy(question.self.host, peers->config.own.host, sizeof(question.self.host));
     memcpy(question.self.uuid, own(peers)->node, sizeof(question.self.uuid));
@@ -159,7 +155,6 @@ static void send_answer(struct link *link) {
 bool take_plan(struct link *link, struct bytes body) {
     struct peers *peers = link->peers;
     if (link->accepted) {
-        if (peers->config.plan == NULL) return true;
         struct buffer text = {0};
         bootstrap_plan_encode(peers->config.plan, &text);
         send_text_frame(link, FRAME_PLAN, buffer_bytes(&text));
@@ -176,16 +171,12 @@ bool take_plan(struct link *link, struct bytes body) {
  * files. Then the plan that this node stored with its promise stays. */
 static bool report_plans(struct peers *peers, const struct identity *identity) {
     struct guest *guest = peers->guest;
-    bool is_complete = true;
-    if (peers->config.plan == NULL) return true;
     guest->plans[guest->founding.self] = *peers->config.plan;
     for (uint32_t i = 0; i < guest->founding.count; i++) {
         if (i == guest->founding.self || !guest->founding.answered[i]) continue;
         if (guest->founding.answers[i].phase == IDENTITY_FOUNDED) return true;
-        is_complete &= guest->has_plan[i];
     }
-    return peers->handlers.planned(peers->handlers.context, identity,
-                                   is_complete ? guest->plans : NULL);
+    return peers->handlers.planned(peers->handlers.context, identity, guest->plans);
 }
 
 static void set_join_link(struct peers *peers, uint32_t position, bool is_wanted) {
@@ -293,9 +284,7 @@ void guest_forget_answer(struct peers *peers, uint32_t position) {
 /* --- asking ----------------------------------------------------------------------------------- */
 
 static void ask_to_found(struct link *link) {
-    const struct peers *peers = link->peers;
-    bool wants_plan = peers->config.plan != NULL && !peers->guest->has_plan[link->position];
-    if (wants_plan) send_text_frame(link, FRAME_PLAN, BYTES(""));
+    if (!link->peers->guest->has_plan[link->position]) send_text_frame(link, FRAME_PLAN, BYTES(""));
     if (link->stream.fd >= 0) send_answer(link);
 }
 

@@ -61,8 +61,7 @@ struct peers_handlers {
      * founding; after that one peers_founded() outside of this call. */
     void (*founded)(void *context, const struct identity *identity);
     /* Precedes founded() unless another node has completed the bootstrap: the plans of all members
-     * of *identity in the order of their ids, or NULL if a member is too old to send one. False:
-     * the bootstrap ends. */
+     * of *identity in the order of their ids. False: the bootstrap ends. */
     bool (*planned)(void *context, const struct identity *identity,
                     const struct bootstrap_plan *plans);
     /* This node is empty, and asks to join because a listed node has a cluster. Called once. */
@@ -96,8 +95,7 @@ struct peers_config {
     uint32_t list_count, list_self;               /* list_self may be FOUNDING_UNLISTED */
     bool joins;                                   /* --join: the list is the one member to ask */
     struct founding_address own;                  /* under which an empty node asks to join */
-    const struct bootstrap_plan
-        *plan;            /* this node's own; outlives peers. NULL: none is exchanged */
+    const struct bootstrap_plan *plan;            /* this node's own; outlives peers */
     const int *listeners; /* listening sockets of the peer port; owned by peers from now on */
     uint32_t listener_count;
     bool secret_required;      /* some address is not loopback: without a secret nobody is heard */

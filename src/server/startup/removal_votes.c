@@ -132,7 +132,7 @@ static void end_drop(const struct step *step, struct config_item *item) {
     step->actions->writes_record |= step->startup->phase != PHASE_APPLYING;
 }
 
-/* While a member is too old for the vote, the record stands in for the log's rules: a change of the
+/* Until the log has the vote, the record stands in for the log's rules: a change of the
  * value or of the members cancels the removal. Returns whether a drop is left. */
 static bool review_drops(const struct step *step, enum edit_scope scope,
                          const struct data_members *members) {

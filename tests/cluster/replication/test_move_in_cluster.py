@@ -19,6 +19,7 @@ from harness.examples import Section, Step, check_step, run_in_terminal
 from harness.nodes import RedisServer
 from harness.redis_cluster import RedisCluster
 from harness.waits import PATIENCE_SECONDS, wait_until
+from versions import old_releases
 
 pytestmark = [pytest.mark.no_sanitizers, programs.with_reference("debian", "redis_8", "valkey")]
 
@@ -218,6 +219,17 @@ def test_bad_setups(reference):
         for node in (one, other):
             check(b"source_state:none" in node.ask("INFO replication") and b"cluster_enabled:1" in node.ask("INFO"),
                   "no refusal changes a group")
+
+
+@pytest.mark.long
+@old_releases.MAY_COMPILE
+def test_outdated_group(reference):
+    with RedisCluster(1, 0, reference) as source, Operator() as operator:
+        with shards.Shards(old_releases.server(), [1], old_releases.held_at(23), meet=False) as groups:
+            operator.refuses("is too old: upgrade it", *follow(source, groups))
+            check(b"source_state:none" in groups[0][0].ask("INFO replication"), "the group is unchanged")
+        with shards.Shards(old_releases.server(), [1], meet=False) as groups:
+            operator.succeeds(*follow(source, groups))
 
 
 def give_empty_slot(source, slot, target):

@@ -56,7 +56,7 @@ hamok/standalone-port: {{ include "hamok.standalonePort" . | quote }}
 {{- end -}}
 {{- end -}}
 
-{{/* "true" if the pods get the argument --raft-replace-lost, and otherwise empty. A line in "config" takes precedence. */}}
+{{/* "true" if the pods get --raft-replace-lost, and otherwise empty. A line in "config" takes precedence. */}}
 {{- define "hamok.replacesLost" -}}
 {{ if not (regexMatch `(?im)^\s*raft-replace-lost\s` (.Values.config | default "")) }}true{{ end }}
 {{- end -}}

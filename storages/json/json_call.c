@@ -221,10 +221,10 @@ bool json_parse_value(struct json_call *json, struct bytes text, struct json_giv
     size_t size = json->values.size - at;
     if (!json_pay(json, parsed.work)) return false;
     if (parsed.status == JSON_NOT_UTF8) return json_fail(json, "Couldn't parse as UTF-8 string");
-    if (parsed.status == JSON_NO_ROOM)
-        return json_require(json, allowance_require_scratch, 2 * (options.buffer_max + 1));
-    if (parsed.status == JSON_TOO_LARGE && at + options.size_max < size_max)
-        return json_require(json, allowance_require_scratch, at + options.size_max + 1);
+    /* There is no value, so this must fail even if a copy could borrow the missing memory. */
+    if (parsed.status == JSON_NO_ROOM ||
+        (parsed.status == JSON_TOO_LARGE && at + options.size_max < size_max))
+        return json_require(json, allowance_require_scratch, UINT64_MAX);
     if (parsed.status == JSON_TOO_LARGE) return json_fail(json, JSON_TOO_LARGE_ERROR);
     if (parsed.status == JSON_MALFORMED) {
         struct reply nowhere;

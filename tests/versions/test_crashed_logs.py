@@ -1,57 +1,40 @@
-"""A release logs a command and aborts while applying it. This build must start on the same
-directories, apply the command correctly and keep all other data, on one node and on three."""
-import resource
+"""A release logged a command and aborted while applying it. This build must start on the recorded directories, apply
+the command correctly and keep all other data.
 
+The release cannot replay these logs, so they have no digests. Each begins with `SET precious 1`, and ends with:
+
+    crashed-copy   SADD s a b c
+                   EVAL "redis.call('SREM', 's', 'a') redis.call('RESTORE', 'copy', 0, redis.call('DUMP', 's'))" 0
+    crashed-sort   CONFIG SET proto-max-bulk-len 2gb, SETRANGE huge:a 1073741824 x, RPUSH list a, and STORE_HUGE
+    crashed-json   writes that nearly fill a node of 64 MB, and JSON.SET other $ with a string of 2.6 MB"""
 import pytest
 
 from harness import build, nodes
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.waits import await_fact
-from versions import old_releases
+from versions import stored
 
-pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers, old_releases.MAY_COMPILE]
+pytestmark = [pytest.mark.no_sanitizers, pytest.mark.xdist_group("stored")]
 
-RELEASE = "a82b1c9"
-COPY_AFTER_DELETION = ("redis.call('SREM', 's', 'a') "
-                       "redis.call('RESTORE', 'copy', 0, redis.call('DUMP', 's'))")
-STORE_HUGE = ("SORT", "list", "BY", "nosort", "GET", "huge:*", "STORE", "precious")
-# The commands that prepare the crash, the one that causes it, and commands with their replies
-# after the upgrade.
-CASES = (
-    (["SADD s a b c"], ("EVAL", COPY_AFTER_DELETION, 0),
-     [("SORT s ALPHA", ["b", "c"]), ("SORT copy ALPHA", ["b", "c"])]),
-    (["CONFIG SET proto-max-bulk-len 2gb", f"SETRANGE huge:a {1 << 30} x", "RPUSH list a"],
-     STORE_HUGE,
-     [(" ".join(STORE_HUGE), "-ERR Element too large: a list element can have at most 1 GiB"),
-      ("STRLEN huge:a", (1 << 30) + 1)]),
-)
+STORE_HUGE = "SORT list BY nosort GET huge:* STORE precious"
+COPIED = {"SORT s ALPHA": ["b", "c"], "SORT copy ALPHA": ["b", "c"]}
+NOT_STORED = {STORE_HUGE: "-ERR Element too large: a list element can have at most 1 GiB", "STRLEN huge:a": (1 << 30) + 1}
+REPLIES = {
+    "a82b1c9/crashed-copy": COPIED,
+    "a82b1c9/crashed-copy-cluster": COPIED,
+    "a82b1c9/crashed-sort": NOT_STORED,
+    "a82b1c9/crashed-sort-cluster": NOT_STORED,
+    "7965ca1/crashed-json": {"EXISTS other": 0},
+}
 
 
-@pytest.mark.parametrize("count", [1, 3], ids=["one_node", "three_nodes"])
-@pytest.mark.parametrize("case", CASES, ids=["copy_after_deletion", "store_huge"])
-def test_crashed_log(case, count):
-    old, new = old_releases.server(RELEASE), build.SERVER
-    preparation, fatal, afterwards = case
-    cluster = nodes.Cluster(old, count)
-    with cluster as members:
-        for node in members:
-            resource.prlimit(node.process.pid, resource.RLIMIT_CORE, (0, 0))
-        client = Connection(nodes.leader(members))
-        for line in ("SET precious 1", *preparation):
-            reply = client.ask(line)
-            check(not str(reply).startswith("-"), f"{line}: {reply}")
-        client.send(*fatal)
-        await_fact(lambda: any(node.process.poll() is not None for node in members),
-                   f"{RELEASE} aborts on {fatal[0]}")
-        for node in members:
-            node.kill()
-        for node in members:
-            node.command[0] = new
-            node.start()
-        cluster.wait_until_served()
-        for node in members:
+@pytest.mark.parametrize("name", [pytest.param(name, marks=pytest.mark.long if replies is NOT_STORED else ())
+                                  for name, replies in REPLIES.items()])
+def test_crashed_log(name):
+    with stored.Copy(name, build.SERVER) as copy:
+        copy.start()
+        for node in copy.nodes:
             client = Connection(node)
-            for line, reply in (*afterwards, ("GET precious", "1")):
-                expect(client.ask(line), reply, f"{count} nodes: {line}")
-        check(nodes.equal_states(members), f"{count} nodes have the same state")
+            for line, reply in {**REPLIES[name], "GET precious": "1"}.items():
+                expect(client.ask(line), reply, line)
+        check(nodes.equal_states(copy.nodes), "all nodes have the same state")

@@ -40,6 +40,7 @@ while at <= #ARGV do note(redis.pcall(unpack(ARGV, at + 1, at + ARGV[at]))) at =
 NOTE_AND_FLUSH = PROLOGUE + b"""for _, key in ipairs(redis.call('KEYS', '*')) do
   note(key) note(redis.pcall('DUMP', key)) note(redis.call('PTTL', key)) end
 redis.call('FLUSHALL')""" + EPILOGUE
+COST = b"%s while true do %s redis.call('INCR', KEYS[1]) end"
 
 # Commands that scripts cannot call, and that leave the node and the connection as they are.
 ONLY_DIRECT = re.compile(
@@ -146,26 +147,30 @@ def record_commands(program, directory, level):
     finish(node, is_saved=False)
 
 
-def rule_sections():
-    """The requests of each paragraph of rules.txt."""
+def rule_requests(line):
     def expand(match):
         return " ".join(match[3].replace("#", str(number)) for number in range(int(match[1]), int(match[2]) + 1))
 
-    def requests(line):
-        words = corpus.split_words(re.sub(r"<(\d+)\.\.(\d+) ([^>]*)>", expand, line))
-        return {b">": lambda: list(in_scripts([words[1:]])), b"lua": lambda: [noting_result([b"EVAL", words[1], 0, *words[2:]])],
-                b"cost": lambda: [[b"EVAL", COST % tuple(words[1:]), 1, b"cost:" + words[2]]]}.get(words[0], lambda: [words])()
+    match corpus.split_words(re.sub(r"<(\d+)\.\.(\d+) ([^>]*)>", expand, line)):
+        case [b">", *words]:
+            return in_scripts([words])
+        case [b"lua", text]:
+            return [noting_result([b"EVAL", text, 0])]
+        case [b"cost", setup, body]:
+            return [[b"EVAL", COST % (setup, body), 1, b"cost:" + body]]
+        case words:
+            return [words]
 
+
+def rule_sections():
+    """The requests of each paragraph of rules.txt."""
     for paragraph in pathlib.Path(__file__).with_name("rules.txt").read_text(encoding="ascii").split("\n\n"):
-        yield [words for line in paragraph.splitlines() if not line.startswith("#") for words in requests(line)]
-
-
-COST = b"%s while true do %s redis.call('INCR', KEYS[1]) end"
+        yield [words for line in paragraph.splitlines() if not line.startswith("#") for words in rule_requests(line)]
 
 
 def record_rules(program, directory, level):
     flags, directives = describe(program)
-    node = start(program, directory, level, "--memory-limit", "128mb")
+    node = start(program, directory, level, "--memory-limit", "64mb")
     names = [name.split(b"|") for name in sorted(flags)]
     for requests in (*rule_sections(), in_scripts([[*name, *[b"1"] * count] for name in names for count in (0, 2)])):
         run_section(node, level, requests)
@@ -174,8 +179,9 @@ def record_rules(program, directory, level):
     finish(node, is_saved=False)
 
 
-RECORDERS = {"commands": record_commands, "rules": record_rules}
-
-
-def kinds():
-    return [f"{kind}-{level}" for kind in RECORDERS for level in LEVELS]
+def record_overshoot(program, directory, level):
+    """A script may exceed maxmemory by 64 MB. Below level 22 it is then stopped, even if it has written."""
+    node = start(program, directory, level)
+    send(node, [("CONFIG", "SET", "maxmemory", "12mb"), ("SET", "first", 1)])
+    send(node, [("EVAL", "for i = 1, 85 do redis.call('SETRANGE', i, 1000000, 'x') end", 0)])
+    finish(node, is_saved=False)

@@ -221,8 +221,7 @@ enum raft_event_type {
                      "heard of it since the leader's start: bring all nodes to one version")       \
     X(NOT_HALTED, "the leader is not halted at that index")                                        \
     X(DECISION_OPEN, "another decision about that entry is not committed yet")                     \
-    X(OLDER_NODE, "runs an older version, or has raft-peer-protocol below 7: upgrade it, or "      \
-                  "remove that directive")                                                         \
+    X(UNUSED, "no node sends this, but peers rely on the numbers that follow")                     \
     X(UNREPORTED, "has not reported yet how far it has applied: try again")                        \
     X(APPLIED, "has applied that entry, so the command must not be skipped")                       \
     X(MAY_BE_APPLIED, "may have applied that entry. Add FORCE to skip the command anyway, "        \

@@ -54,7 +54,9 @@ void balance_apply_goal(const struct shard_apply *apply, struct wire *wire) {
         store_goal(apply->storages, &next);
 }
 
-bool balance_has_evict_option(const struct storages *storages) {
+/* Whether DRAIN knows EVICT, and evicts nothing without it. That needs all shards, because the
+ * command may be sent to any of them. */
+static bool balance_has_evict_option(const struct storages *storages) {
     const struct shard_state *state = storages->shards;
     for (uint32_t i = SHARD_SELF + 1; i < state->record_count; i++) {
         const struct shard_status *status = &state->records[i].status;

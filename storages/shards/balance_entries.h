@@ -15,10 +15,6 @@ void balance_apply_goal(const struct shard_apply *apply, struct wire *wire);
 void balance_apply_order(const struct shard_apply *apply, struct wire *wire);
 void balance_apply_recall(const struct shard_apply *apply, struct wire *wire);
 
-/* Whether DRAIN knows EVICT, and evicts nothing without it. That needs all shards, because the
- * command may be sent to any of them. */
-bool balance_has_evict_option(const struct storages *storages);
-
 /* Whether these arguments of RAFT SHARDS, including those two words, are one of the commands. */
 bool balance_is_command(const struct bytes *args, uint32_t count);
 /* For RAFT SHARDS. Returns false, without a reply, if it is another action. */

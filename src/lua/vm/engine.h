@@ -51,7 +51,7 @@ struct engine_host {
     bool lacks_memory;    /* out, by call() and log(): the run has produced too many messages */
     struct engine_room room; /* out, before the run and by call() and log() */
     uint64_t memory_used;    /* in, for call(): the part of the room that the run has taken */
-    /* From LEVEL_OF_DELIVERIES on, in a batch with a gate or as a read; otherwise all 0. */
+    /* From level 23 on, in a batch with a gate or as a read; otherwise all 0. */
     uint64_t reply_bytes_max; /* of a call */
     bool owes_reply;          /* although the run changes nothing */
     bool can_undo;            /* out, by call(): stopping the run now would lose no data */

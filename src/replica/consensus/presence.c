@@ -1,5 +1,4 @@
-/* presence.c: see replica.h ("what a watchdog says"); the protocol versions of packets and peers.
- */
+/* presence.c: the watchdog's packets, and the protocol versions of packets and peers. */
 #include "src/replica/consensus/presence.h"
 
 #include "src/replica/consensus/consensus_internal.h"

@@ -106,9 +106,8 @@ static enum forecast forecast_group(struct replica *replica, const struct batch_
 static enum forecast forecast_unit(struct replica *replica, const struct batch_unit *unit) {
     if (UNLIKELY(unit->first->id == RECORD_EXEC)) {
         bool is_small =
+            !unit->appends &&
             forecast_has_room_for(replica->storages, unit->first->count, unit->stored_bytes);
-        if (unit->appends && storages_level(replica->storages) >= LEVEL_OF_SPARE_ROOM)
-            is_small = false;
         return is_small && !unit->needs_forecast ? FORECAST_FITS : forecast_group(replica, unit);
     }
     if (LIKELY(unit->stored_bytes <= MEMBER_MINIMUM_BYTES)) return FORECAST_FITS;

@@ -23,7 +23,7 @@ struct origin {
     uint64_t nonce;   /* of the boot */
     uint64_t last;    /* number of the last batch */
     uint32_t node;
-    bool is_witness; /* from LEVEL_OF_WITNESSES: it seals no batch */
+    bool is_witness; /* it seals no batch */
     uint8_t taps;    /* remote: bits of enum tap_kind (remote/listening.h) */
     /* Remote: the index of the last entry that had results for it. It is stored in snapshots, but
      * is not in digests, because results may differ between nodes. */

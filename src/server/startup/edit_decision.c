@@ -16,8 +16,7 @@
 
 /* --- the history ------------------------------------------------------------------------------ */
 
-/* Another shard's logged level is below the floor until its first report with a supported release.
- */
+/* After an upgrade from below the floor, another shard has its old level until it has reported. */
 bool edits_are_tracked(const struct storages *storages, enum edit_scope scope) {
     const struct shard_state *shards =
         scope == EDIT_SCOPE_CATALOG ? storages_shards(storages) : NULL;

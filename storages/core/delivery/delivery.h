@@ -2,7 +2,7 @@
  * (docs/internals/memory.md#deliveries).
  *
  * A *delivery* is such a reply. It may use all memory that the batch's gate names, and counts as
- * intake. Without a gate of LEVEL_OF_DELIVERIES, nothing here refuses anything. Sizes are in bytes.
+ * intake. Without a gate of level 23, nothing here refuses anything. Sizes are in bytes.
  */
 #pragma once
 

@@ -4,8 +4,7 @@
  *
  * From LEVEL_OF_PARITY on, a script that came only by EVAL is evictable: as in Redis 7.4, the 500
  * most recently used ones are kept. Only the log changes their order, so all nodes evict alike. If
- * a script runs as a read while it is *aging*, its node therefore logs its name. Below
- * LEVEL_OF_SCRIPT_USES, the script itself goes through the log once.
+ * a script runs as a read while it is *aging*, its node therefore logs its name.
  *
  * Pure; owned by struct storages. */
 #pragma once

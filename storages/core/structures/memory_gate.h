@@ -28,7 +28,7 @@ struct memory_gate {
     /* The batch was deferred, and the members have measured again since. Only then does a
      * negative room refuse commands. */
     bool is_retry;
-    /* From LEVEL_OF_DELIVERIES on, and then not 0: the memory beyond `exhausted_room` that only
+    /* From level 23 on, and then not 0: the memory beyond `exhausted_room` that only
      * replies may use (delivery.h). */
     uint64_t delivery_bytes;
     /* Likewise, the gateway_room_class() of the batch's gateway, and the least one of all gateways.
@@ -45,7 +45,7 @@ enum { GATEWAY_ROOM_CLASSES = 64 };
 uint8_t gateway_room_class(uint64_t bytes);
 uint64_t gateway_room_bytes(uint8_t class);
 
-enum { MEMORY_GATE_SIZE = 44, MEMORY_GATE_OLD_SIZE = 34 }; /* before LEVEL_OF_DELIVERIES */
+enum { MEMORY_GATE_SIZE = 44, MEMORY_GATE_OLD_SIZE = 34 }; /* before level 23 */
 void memory_gate_write(const struct memory_gate *gate, char out[static MEMORY_GATE_SIZE]);
 /* False if the bytes are malformed. */
 bool memory_gate_read(struct memory_gate *gate, struct bytes saved) MUST_USE;

@@ -21,7 +21,7 @@ struct memory_limit {
     uint64_t process_bytes; /* the memory of its process */
     uint64_t capacity;      /* the part of that which the data and one entry may take together */
     int64_t growth;         /* the meter's growth at which the capacity is used up */
-    /* From LEVEL_OF_UNTOUCHED_PAGES on: what that member has mapped and does not use, such as
+    /* From level 24 on: what that member has mapped and does not use, such as
      * thread stacks, if that counts against its limit. */
     uint64_t untouched_bytes;
 };

@@ -124,7 +124,8 @@ uint64_t schemas_skipped_count(const struct storages *storages) {
     return count;
 }
 
-uint32_t schemas_level(const struct storages *storages) {
+/* The feature level that the definitions need; 0 if there are none. */
+static uint32_t schemas_level(const struct storages *storages) {
     for (uint32_t i = 0; i < schemas_count(storages); i++) {
         const struct definition *definition = storages->schemas->in_order[i];
         if (definition->schema->idle_seconds > 0 ||

@@ -32,8 +32,6 @@ struct index_extras *schemas_extras(const struct storages *storages, const struc
 struct index_extent schemas_extent_of(const struct storages *storages, const struct schema *schema,
                                       struct bytes key);
 uint64_t schemas_skipped_count(const struct storages *storages);
-/* The feature level that the definitions need; 0 if there are none. */
-uint32_t schemas_level(const struct storages *storages);
 
 /* Node-local. It identifies an index within this state, and FT.ALTER keeps it. */
 uint64_t schemas_serial(const struct storages *storages, const struct schema *schema);

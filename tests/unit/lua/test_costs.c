@@ -195,7 +195,7 @@ Test(costs, a_command_beyond_its_budget_changes_nothing) {
     expect_refused(&box, line.data, "0", 1000);
     buffer_clear(&line);
 
-    box.storages->level = LEVEL_OF_CELLS;
+    box.storages->level = LEVEL_OF_LIMITS - 1;
     (void)run_repeated(&box, "sintercard 1000", "set", 1000);
     cr_expect_str_eq(box.reply.data, ":2001\r\n");
     cost_box_clear(&box);
@@ -205,7 +205,7 @@ Test(costs, a_subscribers_pattern_takes_linear_time) {
     char line[1100] = "psubscribe *";
     memset(line + strlen(line), 'a', 1000);
     line[strlen(line)] = 'b';
-    for (uint32_t level = LEVEL_OF_CELLS; level <= LEVEL_OF_LIMITS; level++) {
+    for (uint32_t level = LEVEL_OF_LIMITS - 1; level <= LEVEL_OF_LIMITS; level++) {
         struct cost_box box;
         cost_box_init(&box, 1);
         box.storages->level = level;
@@ -253,7 +253,7 @@ Test(costs, a_script_gets_its_write_budget_at_its_first_change) {
 
 Test(costs, older_levels_keep_their_costs) {
     uint64_t rounds[2];
-    for (uint32_t level = LEVEL_OF_CELLS; level <= LEVEL_OF_LIMITS; level++) {
+    for (uint32_t level = LEVEL_OF_LIMITS - 1; level <= LEVEL_OF_LIMITS; level++) {
         struct cost_box box;
         cost_box_init(&box, 1);
         cost_box_fill(&box, 1000);
@@ -262,7 +262,7 @@ Test(costs, older_levels_keep_their_costs) {
         storages_settings(box.storages)->lua_write_budget = BUDGET;
         (void)cost_box_eval(
             &box, "repeat redis.call('rpush', 'w', 1) until redis.call('lpos', 'list', 'x')");
-        rounds[level - LEVEL_OF_CELLS] = integer_at(&box, "llen w");
+        rounds[level == LEVEL_OF_LIMITS] = integer_at(&box, "llen w");
         cost_box_clear(&box);
     }
     cr_expect_eq(rounds[0], 4568, "%llu", (unsigned long long)rounds[0]); /* as in the releases */

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "src/replica/shards/cuts.h"
+#include "src/replica/state/availability.h"
 #include "src/replica/state/task.h"
 #include "src/server/commands/commands.h"
 #include "src/server/persistence/backup_files.h"

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "src/replica/shards/shards.h"
+#include "src/replica/state/availability.h"
 #include "src/replica/state/task.h"
 #include "src/server/cluster/shard_port.h"
 #include "src/server/commands/cluster_setup.h"

@@ -8,10 +8,9 @@
 
 #include "tests/harness/harness.h"
 
-constexpr int NODES = 3;
+enum { NODES = 3 };
 /* The versions of the peer protocol. */
-constexpr int OLDEST = 24;
-constexpr int NEWEST = 25;
+enum { OLDEST = 24, NEWEST = 25 };
 static const char *const older[] = {"--raft-peer-protocol", "24", NULL};
 static const char *const newer[] = {NULL};
 

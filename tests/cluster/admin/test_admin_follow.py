@@ -237,7 +237,7 @@ def test_signal_lifts_the_fence():
     ask(redis, "INCR n")
     ask(redis, "CONFIG SET min-replicas-to-write 1000000")
     with subprocess.Popen([PROGRAM, *admin.target, "cut-over"], env={**admin.environment, "SOURCE_AUTH": PASSWORD},
-                          stdout=subprocess.PIPE, text=True) as program:
+                          cwd=admin.directory, stdout=subprocess.PIPE, text=True) as program:
         check("authentication failed" in program.stdout.readline(), "it reports source_error")
         program.send_signal(signal.SIGINT)
         expect(program.wait(), 1, "the exit status")
@@ -252,7 +252,7 @@ def test_leader_dies_during_the_full_sync(cluster):
         ask(redis, f"SETRANGE key{number} 20000 x")
     admin = Admin.of(cluster)
     with subprocess.Popen([PROGRAM, *admin.target, "follow", url(redis)], stdout=subprocess.PIPE, text=True,
-                          env={**admin.environment, "SOURCE_AUTH": PASSWORD}) as program:
+                          cwd=admin.directory, env={**admin.environment, "SOURCE_AUTH": PASSWORD}) as program:
         check(any("the full sync has loaded" in line for line in program.stdout), "it shows progress")
         next(node for node in cluster if b"raft_role:leader" in node.ask("INFO raft")).kill()
         ask(redis, "CONFIG SET rdb-key-save-delay 0")

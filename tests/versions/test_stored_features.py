@@ -7,13 +7,16 @@ import pytest
 from harness import build, shards
 from harness.checks import check, expect
 from harness.waits import await_fact
-from versions import released, stored
+from versions import stored
 from versions.recording import features
 
 pytestmark = [pytest.mark.no_sanitizers, pytest.mark.xdist_group("stored")]  # The recorded nodes share their addresses.
 
-NEW_LEVEL = str(released.RELEASES[-1][1] + 1)
 IN_CI = ("shards-12", "saved-shards-19", "shards-24", "source-10", "saved-feeds-10", "maxmemory-21", "history-8")
+
+
+def has_newest_level(node):
+    return node.info("raft_feature_level").encode() == node.do("CONFIG", "GET", "raft-peer-protocol")[1]
 
 
 def write(node):
@@ -32,7 +35,7 @@ def test_feature(name):
     with stored.Copy(name, build.SERVER, feature.arguments) as copy:
         stored.compare(name, stored.read_state(name)[1], feature.observe(copy, level))
         for node in copy.nodes:
-            await_fact(lambda node=node: node.info("raft_feature_level") == NEW_LEVEL, f"{name}: the level rises")
+            await_fact(lambda node=node: has_newest_level(node), f"{name}: the level rises")
             write(node)
         databases = 1 if len(copy.nodes) > 1 else stored.DATABASES
         before = [features.observe_data(node, level, databases) for node in copy.nodes]

@@ -135,19 +135,24 @@ def interrupt_migration(source, target, is_saved):
     target.node.end(signal.SIGKILL)
 
 
-def record_shards(program, directory, level, is_saved):
+def start_shards(program, directory, level, count):
     os.mkdir(directory)
     stored.reserve_cluster_port()
     gateway = ("--standalone-port", str(STANDALONE_PORT), "--standalone-split", "yes") if level >= 20 else ()
-    first, second, third = [Shard(stored.member(program, directory, place, *SHARD_ARGUMENTS, *held_at(level), *gateway))
-                            for place in range(3)]
-    for shard in (first, second, third):
+    cluster = [Shard(stored.member(program, directory, place, *SHARD_ARGUMENTS, *held_at(level), *gateway))
+               for place in range(count)]
+    for shard in cluster:
         shard.node.start()
         shard.node.await_serving()
+    return cluster
+
+
+def record_shards(program, directory, level, is_saved):
+    first, second, third = start_shards(program, directory, level, 3)
     attempt(first.node, data.scripts, data.users, data.settings, lambda: [("CONFIG", "SET", "enabled-modules", "all")])
     shards.meet(second, first)
     await_slots([first, second])
-    if gateway:
+    if level >= 20:
         shards.migrate(first, second, (15000, 16383))
         use_gateway(first.node)
         shards.migrate(second, first, (15000, 16383))

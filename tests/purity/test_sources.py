@@ -6,8 +6,8 @@ import pytest
 
 from harness import build, seeds
 from harness.checks import check, expect
-from purity import (alignment, compatibility, directives, event_names, layers, links, owners, prefetches, purity,
-                    raft_commands, tools, units)
+from purity import (alignment, compatibility, directives, event_names, layers, level_checks, links, owners, prefetches,
+                    purity, raft_commands, tools, units)
 from purity.tools import expect_none
 
 pytestmark = pytest.mark.no_sanitizers
@@ -74,6 +74,10 @@ def test_files_compile_alone():
 
 def test_owners():
     expect_none(owners.complaints(build.ROOT))
+
+
+def test_level_checks():
+    expect_none(level_checks.complaints(build.ROOT))
 
 
 def test_event_names():

@@ -339,6 +339,10 @@ def test_unsupported_versions(api):
     check(not is_refused(tag="0.23.0", digest=EVERYTHING["image"]["digest"]), "a digest replaces the tag")
     api.patch(f"{SETS}/hamok-outdated", {"metadata": {"labels": {"app.kubernetes.io/version": "0.23.0"}}})
     check(is_refused(), "the release has an outdated chart")
+    pods = {"spec": {"containers": [{"name": "hamok", "image": "localhost:5000/hamok:0.23.0"}]}}
+    api.patch(f"{SETS}/hamok-outdated",
+              {"metadata": {"labels": {"app.kubernetes.io/version": "0.24.0"}}, "spec": {"template": pods}})
+    check(is_refused(), "its pods have an outdated image")
 
 
 def test_restarts():

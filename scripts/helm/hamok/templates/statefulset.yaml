@@ -3,7 +3,8 @@
 {{- fail "witness.enabled needs 3 or 5 replicas" }}
 {{- end }}
 {{- $live := and .Release.IsUpgrade (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "hamok.name" .)) | default dict }}
-{{- range list (dig "metadata" "labels" "app.kubernetes.io/version" "" $live) (ternary .Values.image.tag "" (empty .Values.image.digest)) }}
+{{- $liveImage := (first (dig "spec" "template" "spec" "containers" (list dict) $live)).image | default "" }}
+{{- range list (dig "metadata" "labels" "app.kubernetes.io/version" "" $live) (splitList ":" $liveImage | last) (ternary .Values.image.tag "" (empty .Values.image.digest)) }}
 {{- if regexMatch `^v?0\.(1[0-9]|2[0-3])\.[0-9]` . }}
 {{- fail (printf "this chart does not support version %s: first upgrade the chart and the image to 0.24" .) }}
 {{- end }}

@@ -179,6 +179,38 @@ def test_one_member_is_upgraded_too_early(level):
         all_types.check_agreement(members)
 
 
+def test_upgrade_to_the_last_release_is_unfinished():
+    """Its leader keeps the old level while a member is down, although all running nodes support the floor."""
+    cause = f"has not finished its upgrade to 0.{FLOOR}"
+    with old_releases.cluster(BELOW, 3, nodes.CALM) as members:
+        lost, running = members[0], members[1:]
+        lost_id = info(lost, "raft_node_id")
+        nodes.await_ok(lost, "SET key value")
+        for node in members:
+            node.kill()
+        for node in running:
+            old_releases.remove_hold(node)
+            node.start()
+        await_ready(running)
+        leader = nodes.leader(running)
+        new = next(node for node in running if node is not leader)
+        new.kill()
+        new.command += ["--raft-priority", "0", "--raft-unsealed-timeout", "100"]
+        start_this_build([new])
+        await_log(new, cause)
+        check(cause in new.do("RAFT", "STATUS"), "RAFT STATUS names the cause")
+        await_fact(lambda: cause in new.do("GET", "key"), "so does a command's error")
+        joining = nodes.Node(build.SERVER, nodes.free_port([]), scope.directory() + "/new",
+                             ["--join", "%s:%d" % new.address])
+        joining.start()
+        await_log(joining, cause)
+        joining.kill()
+
+        nodes.await_ok(leader, f"RAFT REMOVE {lost_id}")
+        await_fact(lambda: new.do("GET", "key") == "value", "the new node serves")
+        check(cause not in new.do("RAFT", "STATUS"), "the cause is gone")
+
+
 def test_joining():
     with old_releases.cluster(BELOW, 2) as members:
         new = nodes.Node(build.SERVER, nodes.free_port([]), scope.directory() + "/new",

@@ -1,7 +1,7 @@
 /* availability.c: see state/availability.h. disk_watch.c keeps the state up to date. */
 #include "src/replica/state/availability.h"
 
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/consensus/consensus_internal.h"
 
 uint32_t replica_available_nodes(const struct replica *replica, uint32_t reachable) {
     return reachable & ~replica->availability.stalled;
@@ -48,6 +48,13 @@ static bool is_isolated_since_start(const struct replica *replica) {
     return replica->state == REPLICA_RUNNING && members->count > 1;
 }
 
+bool replica_leader_is_below_floor(const struct replica *replica) {
+    _Static_assert(LEVEL_FLOOR == 24, "BELOW_FLOOR_REASON names the last release");
+    return !replica_has_reached_floor(replica) && replica->state == REPLICA_RUNNING &&
+           replica->speaks[replica->known_leader] == LEVEL_FLOOR &&
+           replica->applied_term == raft_term(replica->raft);
+}
+
 const char *replica_unavailable_error(const struct replica *replica) {
     if (replica_files_are_deleted(replica))
         return "CLUSTERDOWN this node's data files were deleted: not executed";
@@ -56,6 +63,8 @@ const char *replica_unavailable_error(const struct replica *replica) {
         return "CLUSTERDOWN this node's disk is stalled: not executed";
     if (replica_outage(replica) == OUTAGE_DISKS)
         return "CLUSTERDOWN no majority of the nodes has a working disk: not executed";
+    if (replica_leader_is_below_floor(replica))
+        return "CLUSTERDOWN not executed, because " BELOW_FLOOR_REASON;
     if (is_isolated_since_start(replica))
         return "CLUSTERDOWN no leader is known to this node: not executed; no other member has "
                "contacted it since its start: start the others and check the network, or, to make "

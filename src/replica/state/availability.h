@@ -84,6 +84,11 @@ enum replica_outage replica_outage(const struct replica *replica);
 uint64_t replica_uncommitted_us(const struct replica *replica);
 /* This node's disk is stalled, and it has released its clients to a majority that works. */
 bool replica_is_sidelined(const struct replica *replica);
+/* A leader of the last release stays below the floor until every member has reported to it. This
+ * node cannot serve meanwhile. In a new cluster with such a leader, that lasts only a moment. */
+bool replica_leader_is_below_floor(const struct replica *replica);
+#define BELOW_FLOOR_REASON                                                                         \
+    "the cluster has not finished its upgrade to 0.24: start every member, or remove lost ones"
 /* The error for a command that was not executed, because of an outage or for lack of a leader. */
 const char *replica_unavailable_error(const struct replica *replica);
 

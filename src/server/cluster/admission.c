@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "src/replica/cluster/rejoin.h"
+#include "src/replica/state/availability.h"
 #include "src/server/cluster/own_address.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers.h"
@@ -306,11 +307,17 @@ void admission_answer(struct server *server, const struct joining_question *ques
         join->is_unadmitted = false;
         return;
     }
-    if (raft_leader(replica_raft(server->replica)) == 0 || level < LEVEL_FLOOR) {
+    if (raft_leader(replica_raft(server->replica)) == 0) {
         answer_with(
             answer, JOINING_WAITS,
             "it knows no leader: start a majority of the members or, if their data is lost, "
             "recover from a lost quorum");
+        return;
+    }
+    if (level < LEVEL_FLOOR) {
+        answer_with(answer, JOINING_WAITS, "%s",
+                    replica_leader_is_below_floor(server->replica) ? BELOW_FLOOR_REASON
+                                                                   : "it is catching up");
         return;
     }
     if (!has_address(server, question, answer)) return;

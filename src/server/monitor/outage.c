@@ -42,6 +42,7 @@ static bool has_quorum(const struct raft *raft, const struct node_figures *nodes
 #define PRIORITY_TROUBLE                                                                           \
     "No leader is being elected, and this node has raft-priority 0: run CONFIG SET raft-priority " \
     "1 on it, or start a node that may lead"
+#define BELOW_FLOOR_TROUBLE "This node cannot serve, because " BELOW_FLOOR_REASON
 
 bool outage_is_due_to_priority(const struct server *server) {
     if (LIKELY(CONFIG_NUMBER(&server->config, RAFT_PRIORITY) != 0)) return false;
@@ -101,6 +102,8 @@ void outage_describe(const struct server *server, struct buffer *out) {
                              status_interim_leader(server));
     } else if (raft_leader(raft) == 0) {
         buffer_append_format(out, "No leader has been elected yet");
+    } else if (replica_leader_is_below_floor(replica)) {
+        buffer_append_format(out, BELOW_FLOOR_TROUBLE);
     } else if (outage != OUTAGE_NONE) {
         buffer_append_format(out, "No entry has been committed for %llu ms",
                              (unsigned long long)replica_uncommitted_us(replica) / 1000);
@@ -142,7 +145,20 @@ static void log_disk(const struct server *server, uint32_t id, bool is_stalled) 
         log_line(log, LOG_LEVEL_NOTICE, "Node %u has a working disk again", id);
 }
 
+static void log_old_level(struct outage_log *logged, const struct server *server) {
+    enum { DELAY_US = 2 * 1000 * 1000 };
+    if (LIKELY(!replica_leader_is_below_floor(server->replica))) {
+        logged->old_level_due_us = 0;
+    } else if (logged->old_level_due_us == 0) {
+        logged->old_level_due_us = server->turn_began_us + DELAY_US;
+    } else if (server->turn_began_us >= logged->old_level_due_us) {
+        log_line(&server->log, LOG_LEVEL_WARNING, BELOW_FLOOR_TROUBLE);
+        logged->old_level_due_us = UINT64_MAX;
+    }
+}
+
 void outage_log_update(struct outage_log *logged, const struct server *server) {
+    log_old_level(logged, server);
     bool is_due_to_priority = outage_is_due_to_priority(server);
     if (is_due_to_priority && !logged->is_due_to_priority)
         log_line(&server->log, LOG_LEVEL_WARNING, PRIORITY_TROUBLE);
@@ -160,5 +176,6 @@ void outage_log_update(struct outage_log *logged, const struct server *server) {
                  "Releasing this node's clients: its disk is %s, and a majority of the nodes "
                  "can serve them",
                  fault_of(server, server->identity.id));
-    *logged = (struct outage_log){stalled, is_sidelined, is_due_to_priority};
+    logged->stalled = stalled;
+    logged->is_sidelined = is_sidelined;
 }

@@ -19,9 +19,10 @@ bool outage_lacks_snapshot_source(const struct witness_status *witness);
 struct outage_log {
     uint32_t stalled; /* bits 1 << id */
     bool is_sidelined, is_due_to_priority;
+    uint64_t old_level_due_us; /* when to log a leader below the floor; 0: there is none */
 };
-/* At the end of each event-loop iteration: logs the disks that have stalled or returned, and an
- * election that raft-priority prevents. */
+/* At the end of each event-loop iteration: logs the disks that have stalled or returned, an
+ * election that raft-priority prevents, and a leader that stays below the floor. */
 void outage_log_update(struct outage_log *logged, const struct server *server);
 /* Once, when the node has found its files deleted. */
 void outage_log_deletion(const struct server *server);

@@ -16,8 +16,8 @@ READY_SECONDS = 20
 LOADING = re.compile(r": \d+ of (?:about )?\d+ MiB$", re.M)
 PEER_PORT_DISTANCE = 10000
 # Below the ports that the system gives to outgoing connections (32768 and up), the peer ports too;
-# and apart from those of harness.c.
-PORTS = range(16000, 20000)
+# and apart from those of harness.c. None is a number of slots, because tests mask the ports in replies.
+PORTS = range(16400, 20000)
 # Arguments for a case that causes its own elections, and must see no other on a loaded machine.
 CALM = ["--raft-election-timeout", "2000", "--raft-heartbeat-interval", "50"]
 # Arguments for a case that compares replies with those of Redis 7.0.

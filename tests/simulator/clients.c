@@ -552,12 +552,19 @@ uint32_t clients_node_of_worker(struct world *world) {
 
 /* --- asking --------------------------------------------------------------------------------- */
 
-bool clients_have_reached_level(const struct world *world, uint32_t level) {
+static bool group_has_level(const struct world *world, uint32_t level) {
     for (uint32_t id = 1; id <= world->node_count; id++) {
         struct replica *replica = world->nodes[id].replica;
         if (replica != NULL && storages_level(replica_storages(replica)) >= level) return true;
     }
     return false;
+}
+
+bool clients_have_reached_level(const struct world *world, uint32_t level) {
+    const struct coordinator *coordinator = world->coordinator;
+    for (uint32_t i = 0; coordinator != NULL && i < coordinator->group_count; i++)
+        if (!group_has_level(&coordinator->groups[i], level)) return false;
+    return group_has_level(world, level);
 }
 
 static struct history_command choose_command(struct world *world, uint32_t object, bool reads) {
@@ -692,12 +699,10 @@ static void write_function(struct world *world, struct buffer *out, uint32_t key
     buffer_clear(&text);
 }
 
-/* In one seed of four, once stopped scripts are taken back. */
+/* In one seed of four, once every shard that a gateway may reach takes stopped scripts back. */
 static bool may_stop_script(struct world *world) {
-    struct replica *replica = world->nodes[1].replica;
     return random_mix(world->options->seed ^ 0x526f) % 4 == 0 && !world->healed &&
-           replica != NULL && storages_level(replica_storages(replica)) >= LEVEL_OF_WHOLE_UNITS &&
-           world_chance(world, 60);
+           clients_have_reached_level(world, LEVEL_OF_WHOLE_UNITS) && world_chance(world, 60);
 }
 
 /* Whatever remained of it would fail the checkers of the keys and of the channels. A script is

@@ -149,13 +149,6 @@ static struct slot_time time_of(const struct world *world, bool is_standalone) {
     return ownership_slot_time(world, key_slot(BYTES(JOBS_HASH_TAG)));
 }
 
-static bool all_groups_lend(const struct world *world) {
-    const struct coordinator *coordinator = world->coordinator;
-    for (uint32_t i = 0; coordinator != NULL && i < coordinator->group_count; i++)
-        if (!clients_have_reached_level(&coordinator->groups[i], LEVEL_OF_LOANS)) return false;
-    return clients_have_reached_level(world, LEVEL_OF_LOANS);
-}
-
 static struct job *open_job(struct world *world, uint32_t client) {
     struct jobs *jobs = world->jobs;
     if (jobs->count == jobs->capacity) {
@@ -163,11 +156,12 @@ static struct job *open_job(struct world *world, uint32_t client) {
         jobs->at = memory_resize(jobs->at, jobs->capacity * sizeof(*jobs->at));
     }
     bool is_standalone = standalone_has_client(world, client);
-    jobs->at[jobs->count] = (struct job){.node = place_of(world, clients_node_of(world, client)),
-                                         .is_standalone = is_standalone,
-                                         .borrows = all_groups_lend(world),
-                                         .client = client,
-                                         .log_ms = time_of(world, is_standalone).low_ms};
+    jobs->at[jobs->count] =
+        (struct job){.node = place_of(world, clients_node_of(world, client)),
+                     .is_standalone = is_standalone,
+                     .borrows = clients_have_reached_level(world, LEVEL_OF_LOANS),
+                     .client = client,
+                     .log_ms = time_of(world, is_standalone).low_ms};
     world->result->figures.operations++;
     return &jobs->at[jobs->count++];
 }

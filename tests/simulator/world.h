@@ -759,7 +759,8 @@ uint32_t clients_node_of(const struct world *world, uint32_t client);
 /* The client's session, if this job is the last thing that the client has sent; otherwise NULL. */
 const struct session *clients_session_of_job(const struct world *world, uint32_t client,
                                              uint64_t due);
-/* Once any node has applied a level, every later command runs at that level or above. */
+/* Once a node of each group has applied a level, every later command runs at that level or above.
+ */
 bool clients_have_reached_level(const struct world *world, uint32_t level);
 bool clients_only_reads(const struct world *world,
                         uint32_t client); /* and does not wait for replies */

@@ -706,14 +706,15 @@ static bool may_stop_script(struct world *world) {
 }
 
 /* Whatever remained of it would fail the checkers of the keys and of the channels. A script is
- * refused for a while after it was stopped, so there are several. */
-static void write_stopped_script(struct buffer *out, uint32_t key) {
+ * refused for a while after it was stopped, so there are several. A flush would hide from
+ * ordering.c what the commands before the script have done. */
+static void write_stopped_script(const struct world *world, struct buffer *out, uint32_t key) {
     char text[256];
     int size = snprintf(text, sizeof(text),
-                        "redis.call('set', KEYS[1], %u) redis.pcall('flushall') "
+                        "redis.call('set', KEYS[1], %u) %s"
                         "for i = 0, 1 do redis.pcall('publish', 'e' .. i, 'stopped') end "
                         "return ('x'):rep(2e9)",
-                        key);
+                        key, world->options->has_standalone ? "" : "redis.pcall('flushall') ");
     buffer_append_format(out, "*4\r\n$4\r\nEVAL\r\n$%d\r\n%s\r\n$1\r\n1\r\n$2\r\nn%u\r\n", size,
                          text, key);
 }
@@ -735,7 +736,7 @@ static void make_noise(struct world *world, struct client *client, struct buffer
         return;
     }
     if (may_stop_script(world)) {
-        write_stopped_script(out, key);
+        write_stopped_script(world, out, key);
         expect(client, WAITING_NOISE, 0);
         return;
     }

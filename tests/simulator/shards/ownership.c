@@ -232,7 +232,11 @@ static void check_unowned(struct world *world) {
 
 void ownership_check(struct world *world, const struct node *node) {
     if (node->is_witness || world->coordinator->split.has_begun) return;
-    if (replica_rolls_back(node->replica)) return; /* Its state is being discarded. */
+    if (replica_rolls_back(node->replica)) { /* Its state is being discarded. */
+        /* It has answered the commands before the stopped one, which changes no counter. */
+        standalone_observe(world, replica_storages(node->replica));
+        return;
+    }
     if (world->coordinator->claims != NULL) {
         claims_check(world, node);
         return;

@@ -57,6 +57,7 @@ void replica_apply_entry(struct replica *replica, const char *image) {
     view_finish_head(replica->storages);
     uint64_t changing_before = replica->statistics.commands_changing;
     uint64_t began_us = replica_work_clock_us(replica);
+    loans_begin_entry(storages_loans(replica->storages), entry_index(image));
     apply_set_proposer(replica, PROPOSER_NONE);
     apply_entry(replica, image);
     if (UNLIKELY(loans_are_recalled(storages_loans(replica->storages))))

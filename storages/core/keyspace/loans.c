@@ -23,7 +23,7 @@ struct loans {
     uint64_t hash_seed;
     uint32_t recalled;
     /* Of the current entry. */
-    uint64_t proposer, popped_bytes;
+    uint64_t index, lent, proposer, popped_bytes;
 };
 
 static struct bytes id_of(const void *entry) {
@@ -123,6 +123,11 @@ bool command_pops(const struct command *command) {
 
 /* --- lending ---------------------------------------------------------------------------------- */
 
+void loans_begin_entry(struct loans *loans, uint64_t index) {
+    loans->index = index;
+    loans->lent = 0;
+}
+
 void loans_set_proposer(struct loans *loans, uint64_t origin) {
     loans->proposer = origin;
     loans->popped_bytes = 0;
@@ -170,8 +175,10 @@ struct loan *loans_lend(const struct command_call *call, struct deadline expiry,
         buffer_consume(note, LOAN_HEAD_SIZE);
         return NULL;
     }
-    /* The digest is equal on all nodes and differs after each pop, so ids need no counter. */
-    uint64_t id = storages_rolling_digest(storages);
+    /* If an earlier command is skipped in a replay, the same loan must keep its id, and a loan of
+     * other elements or to another client must not get it. */
+    uint64_t place = hash_chain(hash_chain(loans->index, loans->lent++), call->client);
+    uint64_t id = hash_bytes(buffer_bytes(note), place);
     while (id == 0 || table_get(loans->by_id, bytes_of(&id, sizeof(id))) != NULL)
         id++;
     store_u64(note->data, id);

@@ -36,6 +36,8 @@ bool command_pops(const struct command *command);
 
 /* --- lending ---------------------------------------------------------------------------------- */
 
+/* Before each log entry is applied. Ids depend on its index. */
+void loans_begin_entry(struct loans *loans, uint64_t index);
 /* Names the origin whose batch is applied from now on. Nothing is lent before the first call. */
 static const uint64_t PROPOSER_NONE = UINT64_MAX;
 void loans_set_proposer(struct loans *loans, uint64_t origin);

@@ -237,6 +237,31 @@ Test(halt, a_marker_that_is_older_than_the_log_is_not_trusted, .fini = end) {
     expect_skipped(1);
 }
 
+/* The skip changes every later digest, but the later records must still find their loans. */
+Test(halt, a_forced_skip_returns_no_later_job_to_its_queue, .fini = end) {
+    begin_with(3);
+    commit_unapplied("SET before 1\r\nSET poisoned 1\r\nSET after 1\r\n");
+    for (uint32_t node = 1; node <= 3; node++)
+        replica_hold(box.replicas[node], false);
+    uint32_t leader = replica_box_leader(&box);
+    struct box_client *worker = replica_box_client(&box, leader % 3 + 1);
+    box_client_send(&box, worker, "BLPOP jobs 0\r\n");
+    replica_box_run(&box, SECOND_US);
+    expect_reply(leader, "RPUSH jobs one\r\n", ":1\r\n");
+    cr_assert(box_client_expect(&box, worker, "*2\r\n$4\r\njobs\r\n$3\r\none\r\n"));
+    box_client_close(&box, worker);
+    for (uint32_t node = 1; node <= 3; node++) {
+        replica_box_kill(&box, node);
+        apply_marker_reset(&markers[node], false);
+        crash(node, HALT_AFTER_CRASHES);
+    }
+    replica_box_boot_all(&box);
+    replica_box_run(&box, 3 * SECOND_US);
+    cr_expect_eq(decide(1, REPLICA_SKIP_FORCE), RAFT_REFUSED_NONE);
+    expect_skipped(1);
+    expect_reply(1, "LLEN jobs\r\n", ":0\r\n");
+}
+
 Test(halt, a_node_that_completed_the_entry_prevents_a_skip, .fini = end) {
     poison_all(3);
     markers[3].completed_index = poison.index;

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "src/admin/connection.h"
+#include "src/admin/client/connection.h"
 #include "src/admin/core/restore_plan.h"
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"

@@ -1,8 +1,8 @@
 /* history.h: exports earlier data from the directory of a node on this machine. */
 #pragma once
 
+#include "src/admin/client/target.h"
 #include "src/admin/core/view.h"
-#include "src/admin/target.h"
 
 /* Whether the invocation has --before-flush, --before or --until. Several are an error. */
 bool history_is_requested(const struct invocation *invocation);

@@ -2,10 +2,10 @@
  * users from the cluster, so it never accepts one that was revoked. */
 #include "src/admin/machine.h"
 
+#include "src/admin/client/request.h"
 #include "src/admin/core/directives.h"
 #include "src/admin/files.h"
 #include "src/admin/programs.h"
-#include "src/admin/request.h"
 #include "src/admin/secrets.h"
 #include "src/admin/setup.h"
 #include "src/admin/terminal.h"

@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "src/admin/client/target.h"
 #include "src/admin/commands.h"
 #include "src/admin/core/text.h"
-#include "src/admin/target.h"
 #include "src/admin/terminal.h"
 
 static const struct command *command;

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/admin/client/request.h"
 #include "src/admin/core/text.h"
-#include "src/admin/request.h"
 #include "src/admin/rewrite.h"
 #include "src/admin/setup.h"
 #include "src/admin/survey.h"

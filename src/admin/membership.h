@@ -1,8 +1,8 @@
 /* membership.h: the steps that `hamok add` and `hamok remove` share. */
 #pragma once
 
+#include "src/admin/client/target.h"
 #include "src/admin/core/members.h"
-#include "src/admin/target.h"
 
 struct membership {
     struct target target; /* its seeds include all members, because any of them may go */

@@ -15,8 +15,10 @@ admin_core = declare_dependency(link_with: admin_core_lib, dependencies: base)
 
 admin_dependencies = [admin_core, hiredis, openssl, threads]
 admin = declare_dependency(dependencies: admin_dependencies, link_with: static_library('admin',
+  'client/connection.c',
+  'client/request.c',
+  'client/target.c',
   'command.c',
-  'connection.c',
   'dump.c',
   'files.c',
   'history.c',
@@ -24,12 +26,10 @@ admin = declare_dependency(dependencies: admin_dependencies, link_with: static_l
   'membership.c',
   'move.c',
   'programs.c',
-  'request.c',
   'rewrite.c',
   'secrets.c',
   'setup.c',
   'survey.c',
-  'target.c',
   'terminal.c',
   dependencies: admin_dependencies, override_options: cold_options))
 

@@ -2,9 +2,9 @@
  * the wait for the copy. They derive each step from the state of these servers. */
 #pragma once
 
+#include "src/admin/client/target.h"
 #include "src/admin/core/copy.h"
 #include "src/admin/core/view.h"
-#include "src/admin/target.h"
 
 /* clang-format off */
 #define SOURCE_OPTIONS \

@@ -1,8 +1,8 @@
 /* rewrite.c: see rewrite.h. */
 #include "src/admin/rewrite.h"
 
+#include "src/admin/client/request.h"
 #include "src/admin/core/text.h"
-#include "src/admin/request.h"
 #include "src/admin/survey.h"
 #include "src/admin/terminal.h"
 

@@ -3,8 +3,8 @@
  * `except` is a node of the view that is left out, such as one that is being removed, or NULL. */
 #pragma once
 
+#include "src/admin/client/target.h"
 #include "src/admin/core/view.h"
-#include "src/admin/target.h"
 
 /* Call it before the first change. It ends the program unless all nodes have answered, their files
  * are writable, and the user may rewrite them. It returns a node that runs without a file, as those

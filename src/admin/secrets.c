@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/secret_text.h"
+#include "base/config/secret_text.h"
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"
 #include "src/admin/terminal.h"

@@ -2,8 +2,8 @@
  * of dead or hung nodes delays it by less than two seconds. */
 #pragma once
 
+#include "src/admin/client/target.h"
 #include "src/admin/core/view.h"
-#include "src/admin/target.h"
 
 /* Ends the program if a node is too old for it. Release the view with view_clear(). */
 struct view survey(const struct target *target);

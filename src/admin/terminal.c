@@ -32,17 +32,20 @@ const char *formatted(const char *format, ...) {
     return text;
 }
 
-static const char *repeated_options = "";
-
-void terminal_repeat_option(const char *name, const char *value) {
+const char *shell_word(const char *value) {
     const char *word = "";
-    bool is_plain = true;
+    bool is_plain = value[0] != '\0';
     for (; *value != '\0'; value++) {
         is_plain &= isalnum((unsigned char)*value) || strchr("/.:,@_-", *value) != NULL;
         word = *value == '\'' ? formatted("%s'\"'\"'", word) : formatted("%s%c", word, *value);
     }
-    repeated_options =
-        formatted(is_plain ? "%s %s %s" : "%s %s '%s'", repeated_options, name, word);
+    return is_plain ? word : formatted("'%s'", word);
+}
+
+static const char *repeated_options = "";
+
+void terminal_repeat_option(const char *name, const char *value) {
+    repeated_options = formatted("%s %s %s", repeated_options, name, shell_word(value));
 }
 
 const char *terminal_advice(struct bytes text) {

@@ -10,6 +10,9 @@
 /* Formatted text that stays valid until the program ends. */
 PRINTF_LIKE(1, 2) const char *formatted(const char *format, ...);
 
+/* The text as one word of a printed command, in quotes if a shell needs them. */
+const char *shell_word(const char *value);
+
 /* The hamok commands in later messages get this option, so that they reach the same cluster. */
 void terminal_repeat_option(const char *name, const char *value);
 /* The text with those options. */

@@ -10,11 +10,11 @@
 #include <syslog.h>
 #include <unistd.h>
 
+#include "base/config/config_text.h"
 #include "base/memory.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/commands/user_validator.h"
 #include "src/server/config/config_file.h"
-#include "src/server/config/config_text.h"
 #include "src/server/config/daemon.h"
 #include "src/server/config/secret_files.h"
 #include "src/server/config/stdin_watch.h"

@@ -4,7 +4,7 @@ config_sources = files(
   'config/config.c',
   'config/config_lines.c',
   'config/module_lines.c',
-  'config/config_text.c',
+  'config/slot_text.c',
   'config/config_record.c',
   'config/hidden_text.c',
   'config/time_text.c',

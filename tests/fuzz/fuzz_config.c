@@ -2,7 +2,7 @@
  * CONFIG REWRITE, and what was written back reads as the same directives. */
 #include <stdlib.h>
 
-#include "base/secret_text.h"
+#include "base/config/secret_text.h"
 #include "src/server/config/config_lines.h"
 #include "src/server/config/hidden_text.h"
 

@@ -2,11 +2,11 @@
  * cause if it does not come, and opens the peer port of a single node. */
 #include <time.h>
 
+#include "src/admin/client/request.h"
 #include "src/admin/commands.h"
 #include "src/admin/core/text.h"
 #include "src/admin/core/verdict.h"
 #include "src/admin/machine.h"
-#include "src/admin/request.h"
 #include "src/admin/setup.h"
 #include "src/admin/terminal.h"
 

@@ -2,11 +2,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "src/admin/client/request.h"
 #include "src/admin/commands.h"
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"
 #include "src/admin/move.h"
-#include "src/admin/request.h"
 #include "src/admin/rewrite.h"
 #include "src/admin/secrets.h"
 #include "src/admin/terminal.h"

@@ -2,8 +2,8 @@
  * format is that of the tools: see src/tools/README.md. */
 #include <stdio.h>
 
+#include "src/admin/client/target.h"
 #include "src/admin/commands.h"
-#include "src/admin/target.h"
 #include "src/admin/terminal.h"
 
 static const char *synopsis(const char *name, const char *rest) {

@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "src/admin/client/request.h"
 #include "src/admin/commands.h"
 #include "src/admin/core/password_step.h"
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"
-#include "src/admin/request.h"
 #include "src/admin/rewrite.h"
 #include "src/admin/secrets.h"
 #include "src/admin/setup.h"

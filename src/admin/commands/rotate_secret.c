@@ -1,10 +1,10 @@
 /* rotate_secret.c: `hamok rotate-secret`. It needs every node to answer, but not to serve: after an
  * interruption, a node with another secret may be cut off until the command is repeated. */
+#include "src/admin/client/request.h"
 #include "src/admin/commands.h"
 #include "src/admin/core/members.h"
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"
-#include "src/admin/request.h"
 #include "src/admin/rewrite.h"
 #include "src/admin/secrets.h"
 #include "src/admin/setup.h"

@@ -3,9 +3,9 @@
 #include <ctype.h>
 
 #include "base/memory.h"
+#include "src/admin/client/request.h"
 #include "src/admin/commands.h"
 #include "src/admin/core/directives.h"
-#include "src/admin/request.h"
 #include "src/admin/rewrite.h"
 #include "src/admin/secrets.h"
 #include "src/admin/setup.h"

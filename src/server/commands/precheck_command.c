@@ -1,9 +1,9 @@
 /* precheck_command.c: RAFT PRECHECK, which reports what stands between this group and a cluster of
  * several shards: its replicated state, and the commands that monitor/precheck.h has counted. */
+#include "base/config/config_text.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/commands/commands.h"
 #include "src/server/config/client_ports.h"
-#include "src/server/config/config_text.h"
 #include "src/server/monitor/observer.h"
 #include "src/server/monitor/precheck.h"
 #include "storages/core/keyspace/whole_databases.h"

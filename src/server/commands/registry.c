@@ -1,10 +1,10 @@
 /* registry.c: see registry.h. */
 #include "src/server/commands/registry.h"
 
+#include "base/config/config_text.h"
 #include "src/lua/script_commands.h"
 #include "src/replica/state/replica.h"
 #include "src/server/commands/commands.h"
-#include "src/server/config/config_text.h"
 #include "storages/core/acl/command_rights.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/record/record_kernels.h"

@@ -7,9 +7,9 @@
  * A witness's plan has the line of a setting named "witness". */
 #include "src/server/config/bootstrap_plan.h"
 
+#include "base/config/config_text.h"
 #include "base/number.h"
 #include "raft/core/raft.h"
-#include "src/server/config/config_text.h"
 #include "storages/core/structures/settings.h"
 
 static bool is_valid(enum config_id id, int64_t value) {

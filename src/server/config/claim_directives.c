@@ -1,7 +1,8 @@
 /* claim_directives.c: see claim_directives.h. The syntax was checked when the values were set. */
 #include "src/server/config/claim_directives.h"
 
-#include "src/server/config/config_text.h"
+#include "base/config/config_text.h"
+#include "src/server/config/slot_text.h"
 #include "storages/core/cluster/shard_members.h"
 
 bool claim_directives_are_given(const struct config *config) {

@@ -1,8 +1,8 @@
 /* config_file.h: where directives come from: the file, what it includes, and the command line. */
 #pragma once
 
+#include "base/config/config_text.h"
 #include "src/server/config/config.h"
-#include "src/server/config/config_text.h"
 
 /* Checks what this folder cannot: a `user` line may name any command. */
 struct config_validator {

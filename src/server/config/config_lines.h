@@ -3,8 +3,8 @@
  * Pure; fuzzed by tests/fuzz. */
 #pragma once
 
+#include "base/config/config_text.h"
 #include "src/server/config/config.h"
-#include "src/server/config/config_text.h"
 
 /* Reads directives line by line into a config. Lines that another file's reading has to handle
  * (include) are reported, not followed. */

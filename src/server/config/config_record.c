@@ -26,11 +26,11 @@
 
 #include <inttypes.h>
 
+#include "base/config/config_text.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/table.h"
-#include "src/server/config/config_text.h"
 
 enum { FORMAT = 1 };
 enum { IS_KEPT = 1, IS_REPLACED = 2 };

@@ -7,8 +7,8 @@
  * Pure; fuzzed by tests/fuzz. */
 #pragma once
 
+#include "base/config/config_text.h"
 #include "src/server/config/config.h"
-#include "src/server/config/config_text.h"
 
 /* Whether a line that begins with this word is for module_lines_read(). */
 bool module_lines_have(struct bytes name);

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/secret_text.h"
+#include "base/config/secret_text.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 

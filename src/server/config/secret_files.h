@@ -1,5 +1,5 @@
 /* secret_files.h: reads the secrets that requirepass-file and its like name, by the rule of
- * base/secret_text.h. An error is one line, which never contains a secret. */
+ * base/config/secret_text.h. An error is one line, which never contains a secret. */
 #pragma once
 
 #include "src/server/config/config.h"

@@ -1,7 +1,7 @@
 /* user_lines.h: the `user` lines of redis.conf. */
 #pragma once
 
-#include "src/server/config/config_text.h"
+#include "base/config/config_text.h"
 #include "src/server/config/log_arguments.h"
 
 struct config;

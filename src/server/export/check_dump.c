@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/config/config_text.h"
 #include "base/memory.h"
 #include "src/lua/functions.h"
 #include "src/server/config/config.h"
-#include "src/server/config/config_text.h"
 #include "src/server/os/clock.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/memory_usage.h"

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/config/config_text.h"
 #include "base/memory.h"
-#include "src/server/config/config_text.h"
 #include "src/server/export/export_file.h"
 #include "src/server/os/clock.h"
 #include "src/server/os/file_access.h"

@@ -8,6 +8,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "base/config/config_text.h"
 #include "base/number.h"
 #include "base/printable.h"
 #include "src/lua/runner.h"
@@ -20,7 +21,6 @@
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/status.h"
 #include "src/server/config/config_file.h"
-#include "src/server/config/config_text.h"
 #include "src/server/config/daemon.h"
 #include "src/server/history/history.h"
 #include "src/server/monitor/elections.h"

@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
+#include "base/config/config_text.h"
 #include "base/memory.h"
 #include "src/server/client/client.h"
-#include "src/server/config/config_text.h"
 #include "storages/core/acl/users.h"
 
 enum { ADDRESSES = 64 };

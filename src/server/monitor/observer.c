@@ -4,10 +4,10 @@
 
 #include <time.h>
 
+#include "base/config/config_text.h"
 #include "base/memory.h"
 #include "src/replica/state/name_case.h"
 #include "src/server/client/client.h"
-#include "src/server/config/config_text.h"
 #include "src/server/monitor/precheck.h"
 #include "src/server/os/stopwatch.h"
 #include "storages/core/cluster/shard_state.h"

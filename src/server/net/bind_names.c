@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "base/config/config_text.h"
 #include "base/memory.h"
-#include "src/server/config/config_text.h"
 #include "src/server/net/name_lookup.h"
 #include "src/server/os/clock.h"
 

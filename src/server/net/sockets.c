@@ -12,7 +12,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "src/server/config/config_text.h"
+#include "base/config/config_text.h"
 #include "src/server/net/bind_names.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/os/file_access.h"

@@ -11,8 +11,8 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
+#include "base/config/pem.h"
 #include "base/memory.h"
-#include "base/pem.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 

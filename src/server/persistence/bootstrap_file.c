@@ -5,8 +5,8 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "base/config/config_text.h"
 #include "base/memory.h"
-#include "src/server/config/config_text.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/os/file_access.h"

@@ -5,7 +5,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "src/server/config/config_text.h"
+#include "base/config/config_text.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 #include "storages/core/keyspace/storages.h"

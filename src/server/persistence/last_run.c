@@ -11,10 +11,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/config/config_text.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "src/server/config/config_text.h"
 #include "src/server/disk/known_dumps.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/os/clock.h"

@@ -1,7 +1,7 @@
 /* edit_decision.c: what becomes of one edited item, and the command that applies it. The rules are
  * in docs/internals/server.md#configuration-edits. */
+#include "base/config/config_text.h"
 #include "base/hash.h"
-#include "src/server/config/config_text.h"
 #include "src/server/startup/machine.h"
 #include "src/server/startup/setting_values.h"
 #include "storages/core/acl/user_comparison.h"

@@ -1,6 +1,6 @@
 /* edit_texts.c: names an edit in the server log, and the command with which an operator applies it.
  */
-#include "src/server/config/config_text.h"
+#include "base/config/config_text.h"
 #include "src/server/startup/machine.h"
 
 /* Whether the edit of "default" is one of requirepass. */

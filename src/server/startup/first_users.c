@@ -1,7 +1,7 @@
 /* first_users.c: the first users of a new cluster. Those of one node enter the log in one entry: of
  * the node that the plan names, or without a plan of the leader. */
+#include "base/config/config_text.h"
 #include "base/hash.h"
-#include "src/server/config/config_text.h"
 #include "src/server/startup/machine.h"
 #include "storages/core/acl/user_comparison.h"
 #include "storages/core/acl/users.h"

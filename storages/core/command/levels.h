@@ -102,8 +102,8 @@ enum storages_level {
     LEVEL_OF_PACKED_SETS = 24,     /* the growth allows for the surplus of small sets */
     LEVEL_OF_SPARE_ROOM = 24,      /* edited strings count in size classes; holes follow the room */
     LEVEL_OF_VECTOR_SETS = 24,     /* the module vectorset */
-    LEVEL_OF_SECRET_RULE = 25,     /* all members read a secret's file by base/secret_text.h */
-    LEVEL_OF_VCS_ERROR = 25,       /* a failed sync or restore names Valkey's compressed format */
+    LEVEL_OF_SECRET_RULE = 25, /* all members read a secret's file by base/config/secret_text.h */
+    LEVEL_OF_VCS_ERROR = 25,   /* a failed sync or restore names Valkey's compressed format */
     LEVEL_OF_PASSWORD_KILLS = 25,  /* a kill may concern only logins with a removed password */
     LEVEL_OF_LOANS = 25,           /* a popped element is lent until the client's node takes it */
     LEVEL_OF_WHOLE_UNITS = 25,     /* a unit that a limit stops leaves no writes */

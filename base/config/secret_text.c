@@ -1,5 +1,5 @@
 /* secret_text.c: see secret_text.h. */
-#include "base/secret_text.h"
+#include "base/config/secret_text.h"
 
 #include "base/printable.h"
 

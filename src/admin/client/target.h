@@ -4,8 +4,8 @@
  * this program starts has the same target, and no secret is in its arguments. */
 #pragma once
 
+#include "src/admin/client/connection.h"
 #include "src/admin/command.h"
-#include "src/admin/connection.h"
 
 extern const struct option_row target_options[];
 

@@ -1,5 +1,5 @@
 /* request.c: see request.h. */
-#include "src/admin/request.h"
+#include "src/admin/client/request.h"
 
 #include <unistd.h>
 

@@ -1,6 +1,6 @@
 /* connection.c: see connection.h. hiredis formats and parses. The sockets are ours, because hiredis
  * 0.14 has no TLS, and all its versions block while they resolve a name. */
-#include "src/admin/connection.h"
+#include "src/admin/client/connection.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -16,8 +16,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/config/pem.h"
 #include "base/memory.h"
-#include "base/pem.h"
 #include "src/admin/core/text.h"
 #include "src/admin/terminal.h"
 

@@ -1,5 +1,5 @@
 /* pem.c: see pem.h. */
-#include "base/pem.h"
+#include "base/config/pem.h"
 
 enum { DER_SEQUENCE = 0x30 };
 

@@ -5,7 +5,6 @@
 #pragma once
 
 #include "base/buffer.h"
-#include "storages/core/slots/key_slot.h"
 
 /* A zeroed struct is empty. */
 struct config_words {
@@ -45,6 +44,3 @@ struct config_address {
 bool config_parse_address(struct bytes text, struct config_address *address);
 /* Takes the first address off a list with commas; false if it is malformed. */
 bool config_next_address(struct bytes *rest, struct config_address *address);
-/* Takes the first slot or range, such as "0-5460", off a list with spaces or commas. False if it is
- * malformed. */
-bool config_next_slots(struct bytes *rest, struct slot_range *range);

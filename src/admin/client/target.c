@@ -1,6 +1,6 @@
 /* target.c: see target.h. The first source that is present decides. If its cluster cannot be
  * reached, no other source is tried. */
-#include "src/admin/target.h"
+#include "src/admin/client/target.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -2,8 +2,8 @@
  * because it is sent again for a while if the node is loading or has no leader. */
 #pragma once
 
+#include "src/admin/client/target.h"
 #include "src/admin/core/view.h"
-#include "src/admin/target.h"
 
 /* The node must have answered the survey. A reply is valid until the next request. */
 struct outcome {

@@ -14,9 +14,9 @@
 #include "src/admin/commands.h"
 #include "src/admin/core/restore_plan.h"
 #include "src/admin/core/text.h"
-#include "src/admin/dump.h"
-#include "src/admin/history.h"
 #include "src/admin/programs.h"
+#include "src/admin/restore/dump.h"
+#include "src/admin/restore/history.h"
 #include "src/admin/survey.h"
 #include "src/admin/terminal.h"
 

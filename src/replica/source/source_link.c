@@ -369,13 +369,13 @@ void source_link_tend(struct source_link *link, const struct source_settings *se
     link->tended_index = link->replica->applied_index;
     link->tended_us = moment.now_us;
     if (source_link_is_in_use(link)) replica_begin_event(link->replica, moment);
-    if (UNLIKELY(link_restore_is_running(link))) {
+    if (UNLIKELY(link->restore.id != 0)) {
         link->settings = settings;
-        link_restore_tend(link);
+        bool is_running = link->restore.tend(link);
         link->settings = NULL;
-        return;
+        if (is_running) return;
+        source_link_reset(link);
     }
-    if (link->restore.id != 0) source_link_reset(link);
     if (LIKELY(!follow_state(link))) return;
     /* A new entry would delay the transfer of leadership. */
     if (replica_is_handing_over(link->replica)) return;

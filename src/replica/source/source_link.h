@@ -4,7 +4,7 @@
  * leads a cluster that follows. It uses two connections to the address in the source state: one
  * for replication, and a probe that reads the source's offset from INFO.
  *
- * The link also carries the file of RAFT RESTORE (restore_command.h), without any connection.
+ * RAFT RESTORE (restore/) borrows the link for its file, without any connection.
  *
  * The driver calls source_link_tend() in each event-loop iteration, and then makes its sockets
  * match the connections' numbers. See docs/internals/psync.md. */

@@ -83,6 +83,8 @@ struct link_restore {
     uint64_t size_bytes, received_bytes;
     uint64_t busy_us; /* when the client last waited for a reply */
     bool is_ending;   /* ABORT has been proposed */
+    /* Replaces the link's own work in each iteration. False once the restore has ended. */
+    bool (*tend)(struct source_link *link);
 };
 
 struct source_link {
@@ -189,13 +191,3 @@ void source_link_transfer(struct source_link *link);
 void source_link_begin_stream(struct source_link *link);
 uint64_t source_link_received_offset(const struct source_link *link); /* of the stream */
 void source_link_acknowledge(struct source_link *link);
-
-/* --- link_restore.c --------------------------------------------------------------------------- */
-
-/* Whether link->restore is about to begin, or has not ended in the applied state. */
-bool link_restore_is_running(const struct source_link *link);
-/* Proposes BEGIN for the session with the ID `client`. */
-void link_restore_begin(struct source_link *link, uint64_t client, uint64_t size_bytes);
-/* These two require link_restore_is_running(). */
-void link_restore_receive(struct source_link *link, struct bytes piece);
-void link_restore_tend(struct source_link *link);

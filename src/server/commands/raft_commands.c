@@ -8,7 +8,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "src/replica/source/restore_command.h"
+#include "src/replica/restore/restore_command.h"
 #include "src/server/client/appearance.h"
 #include "src/server/cluster/cluster.h"
 #include "src/server/cluster/conflict.h"

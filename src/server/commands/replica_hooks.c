@@ -2,7 +2,7 @@
  * The main one, commands_admit(), decides whether a client's command may run. */
 #include "src/server/commands/commands.h"
 
-#include "src/replica/source/restore_command.h"
+#include "src/replica/restore/restore_command.h"
 #include "src/server/acl/logins.h"
 #include "src/server/cluster/conflict.h"
 #include "src/server/cluster/status.h"

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
-#include "src/replica/source/restore_command.h"
+#include "src/replica/restore/restore_command.h"
 #include "src/server/acl/logins.h"
 #include "src/server/replication/source_socket.h"
 #include "src/server/state/process_memory.h"

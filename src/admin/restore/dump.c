@@ -1,5 +1,5 @@
 /* dump.c: see dump.h. */
-#include "src/admin/dump.h"
+#include "src/admin/restore/dump.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,8 @@
-/* link_restore.c: the leader's side of RAFT RESTORE. A client takes the place of the source: its
- * file goes into the input of the replication connection, which has no socket then. */
+/* link_restore.c: see link_restore.h. A client takes the place of the source: its file goes into
+ * the input of the replication connection, which has no socket then. */
+#include "src/replica/restore/link_restore.h"
+
 #include "src/replica/session/session_internal.h"
-#include "src/replica/source/source_link_internal.h"
 #include "storages/snapshot/live_restore.h"
 
 enum {
@@ -17,24 +18,6 @@ bool link_restore_is_running(const struct source_link *link) {
     return restore->id != 0 && link_leads_in(link, restore->term) &&
            (replica->applied_index < restore->id ||
             restore_is_running(storages_restore_state(replica->storages), restore->id));
-}
-
-void link_restore_begin(struct source_link *link, uint64_t client, uint64_t size_bytes) {
-    const struct replica *replica = link->replica;
-    bool is_retry = storages_restore_state(replica->storages)->phase == RESTORE_INCOMPLETE;
-    source_link_reset(link);
-    source_link_propose(link,
-                        (struct source_entry){.step = SOURCE_RESTORE_BEGIN, .to = size_bytes});
-    link->restore = (struct link_restore){.id = link->proposed_index,
-                                          .term = replica->leading_term,
-                                          .client = client,
-                                          .size_bytes = size_bytes};
-    link->session = (struct link_session){
-        .generation = link->restore.id,
-        .step = LINK_FILE,
-        .start_index = UINT64_MAX,
-        .retry_us = is_retry ? link_now_us(link) + COMPACTION_PAUSE_US : 0,
-    };
 }
 
 /* A new buffer each time, so that it shrinks with the window when memory gets short. */
@@ -115,9 +98,10 @@ static void propose_restore_pieces(struct source_link *link) {
     source_link_keep_input(link, SOURCE_REPLICATION, input);
 }
 
-void link_restore_tend(struct source_link *link) {
+static bool tend_restore(struct source_link *link) {
     const struct link_session *session = &link->session;
-    if (link->restore.is_ending || !source_link_may_propose(link)) return;
+    if (!link_restore_is_running(link)) return false;
+    if (link->restore.is_ending || !source_link_may_propose(link)) return true;
     const char *lost = why_client_is_lost(link), *unfit = why_file_does_not_fit(link);
     bool blocks_snapshot = session->start_index != UINT64_MAX &&
                            link->replica->snapshots.is_wanted && !session->snapshot_was_wanted;
@@ -129,4 +113,24 @@ void link_restore_tend(struct source_link *link) {
         give_up_restore(link, RESTORE_INTERRUPTED, "a node needed a snapshot");
     else if (!session->lacks_room && link_now_us(link) >= session->retry_us)
         propose_restore_pieces(link);
+    return true;
+}
+
+void link_restore_begin(struct source_link *link, uint64_t client, uint64_t size_bytes) {
+    const struct replica *replica = link->replica;
+    bool is_retry = storages_restore_state(replica->storages)->phase == RESTORE_INCOMPLETE;
+    source_link_reset(link);
+    source_link_propose(link,
+                        (struct source_entry){.step = SOURCE_RESTORE_BEGIN, .to = size_bytes});
+    link->restore = (struct link_restore){.id = link->proposed_index,
+                                          .term = replica->leading_term,
+                                          .client = client,
+                                          .size_bytes = size_bytes,
+                                          .tend = tend_restore};
+    link->session = (struct link_session){
+        .generation = link->restore.id,
+        .step = LINK_FILE,
+        .start_index = UINT64_MAX,
+        .retry_us = is_retry ? link_now_us(link) + COMPACTION_PAUSE_US : 0,
+    };
 }

@@ -1,5 +1,5 @@
 /* history.c: see history.h. hamok-server does the work, with --list and --export. */
-#include "src/admin/history.h"
+#include "src/admin/restore/history.h"
 
 #include <stdio.h>
 #include <sys/resource.h>

@@ -1,10 +1,10 @@
 /* restore_command.c: see restore_command.h. Each step hands its work to the link (link_restore.c),
  * and takes its reply from the applied state. */
-#include "src/replica/source/restore_command.h"
+#include "src/replica/restore/restore_command.h"
 
 #include "base/memory.h"
+#include "src/replica/restore/link_restore.h"
 #include "src/replica/session/provisional_login.h"
-#include "src/replica/source/source_link_internal.h"
 #include "src/replica/state/task.h"
 #include "storages/snapshot/live_restore.h"
 

@@ -23,7 +23,7 @@ struct invocation {
 };
 
 struct command {
-    const char *name;
+    const char *name;      /* one word, or two as in "backup list" */
     const char *arguments; /* for the help, such as "DIR" */
     const char *summary;
     const char *details;              /* lines of at most 100 characters, each with its \n */

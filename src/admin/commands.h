@@ -26,5 +26,9 @@ ADMIN_COMMANDS(DECLARE_COMMAND)
 extern const struct command *const commands[];    /* ends with NULL */
 extern const struct option_row general_options[]; /* of every command, like target_options */
 
-/* Ends the program if there is no such command. */
+/* NULL if there is no such command. */
 const struct command *commands_find(const char *name);
+/* Whether the command's name is that word, or begins with it. */
+bool commands_is_in_group(const struct command *command, const char *word);
+/* Ends the program, and names the commands that begin with that word. */
+_Noreturn void commands_fail(const char *word);

@@ -8,6 +8,7 @@
 #include "src/admin/core/text.h"
 #include "src/admin/terminal.h"
 
+static const char *first_word; /* of the command's name */
 static const struct command *command;
 static struct invocation invocation;
 
@@ -22,11 +23,13 @@ static const struct option_row *find_in(const struct option_row *rows, struct by
 }
 
 /* Before the command's name, the options of all commands are known. */
-static const struct option_row *find_option(struct bytes name) {
+static const struct option_row *find_option(struct bytes name, bool is_early) {
     const struct option_row *row = find_in(target_options, name);
     if (row == NULL) row = find_in(general_options, name);
     for (size_t i = 0; row == NULL && commands[i] != NULL; i++)
-        if (command == NULL || command == commands[i]) row = find_in(commands[i]->options, name);
+        if (command == NULL || command == commands[i] ||
+            (is_early && commands_is_in_group(commands[i], first_word)))
+            row = find_in(commands[i]->options, name);
     return row;
 }
 
@@ -45,7 +48,7 @@ static bool is_option(const char *word) {
 /* Returns the last word that it has used. A message quotes no value, which may be a secret. */
 static char **read_option(char **words) {
     struct bytes name = option_name(words[0]);
-    const struct option_row *row = find_option(name);
+    const struct option_row *row = find_option(name, invocation.count == 0);
     if (row == NULL) misuse(see_help(), "there is no option %.*s", SPAN(name));
     const char *equals = strchr(words[0], '='), *value = equals == NULL ? "" : equals + 1;
     if (row->value == NULL && equals != NULL) misuse(see_help(), "%s takes no value", row->name);
@@ -58,15 +61,27 @@ static char **read_option(char **words) {
     return words;
 }
 
+/* Whether the word is a part of the command's name. */
+static bool read_name(const char *word, bool has_options) {
+    if (first_word == NULL) {
+        command = commands_find(first_word = word);
+        return true;
+    }
+    const struct command *longer = commands_find(formatted("%s %s", first_word, word));
+    if (longer == NULL && command == NULL) commands_fail(first_word);
+    if (longer == NULL || invocation.count > 0) return false;
+    if (command != NULL && (!has_options || strchr(command->name, ' ') != NULL)) return false;
+    command = longer;
+    return true;
+}
+
 static void read_words(char **words) {
     for (bool has_options = true; *words != NULL; words++) {
         if (has_options && strcmp(*words, "--") == 0)
             has_options = false;
         else if (has_options && is_option(*words))
             words = read_option(words);
-        else if (command == NULL)
-            command = commands_find(*words);
-        else
+        else if (!read_name(*words, has_options))
             invocation.arguments[invocation.count++] = *words;
     }
 }
@@ -77,15 +92,16 @@ static int run(void) {
         return 0;
     }
     if (invocation_option(&invocation, "--help") != NULL) {
-        const char *topic[] = {command == NULL ? NULL : command->name, NULL};
-        return help_command.run(&(struct invocation){topic, command != NULL});
+        const char *topic[] = {command == NULL ? first_word : command->name, NULL};
+        return help_command.run(&(struct invocation){topic, first_word != NULL});
     }
+    if (command == NULL && first_word != NULL) commands_fail(first_word);
     if (command == NULL) {
         help_command.run(&invocation);
         return 2;
     }
     for (size_t i = 0; i < invocation.option_count; i++)
-        if (find_option(bytes_of_text(invocation.options[i].name)) == NULL)
+        if (find_option(bytes_of_text(invocation.options[i].name), false) == NULL)
             misuse(see_help(), "%s has no option %s", command->name, invocation.options[i].name);
     if (invocation.count < command->arguments_min)
         misuse(see_help(), "%s needs %s", command->name, command->arguments);

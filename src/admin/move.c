@@ -2,7 +2,6 @@
 #include "src/admin/move.h"
 
 #include <signal.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/memory.h"
@@ -10,56 +9,11 @@
 #include "src/admin/survey.h"
 #include "src/admin/terminal.h"
 
-enum { TIMEOUT_MS = 5000, PAUSE_US = 50 * 1000, PATIENCE_SECONDS = 20 };
+enum { PATIENCE_MS = 20 * 1000, REPORT_MS = 2000 };
 
 static volatile sig_atomic_t is_interrupted;
 
 /* --- One server ------------------------------------------------------------------------------- */
-
-const char *remote_name(const struct remote *remote) {
-    const struct endpoint *endpoint = &remote->endpoint;
-    if (endpoint->socket != NULL) return endpoint->socket;
-    return formatted("%s", address_text(&endpoint->address).text);
-}
-
-const redisReply *remote_call(struct remote *remote, const char *const *words) {
-    for (bool was_open = remote->connection != NULL;; was_open = false) {
-        if (!was_open) remote->connection = connection_open(&remote->endpoint, TIMEOUT_MS);
-        const redisReply *reply = connection_call(remote->connection, TIMEOUT_MS, words);
-        if (reply != NULL && reply->type != REDIS_REPLY_ERROR) return reply;
-        const char *error = reply != NULL ? reply->str : connection_error(remote->connection);
-        /* The error for an unknown AUTH would repeat the password. */
-        const char *echo = strstr(error, ", with args");
-        remote->error = formatted("%.*s", echo == NULL ? -1 : (int)(echo - error), error);
-        remote->failure = reply != NULL ? failure_of_error_reply(bytes_of_text(error))
-                                        : connection_failure(remote->connection);
-        connection_close(remote->connection);
-        remote->connection = NULL;
-        if (!was_open || remote->failure != FAILURE_NETWORK) return NULL;
-    }
-}
-
-static struct bytes text_of(const redisReply *reply) {
-    return bytes_of_text(reply->str == NULL ? "" : reply->str);
-}
-
-bool remote_refresh(struct remote *remote) {
-    const redisReply *reply = remote_call(remote, WORDS("INFO"));
-    if (reply == NULL) return false;
-    buffer_clear(&remote->text);
-    buffer_append_bytes(&remote->text, text_of(reply));
-    remote->info = buffer_bytes(&remote->text);
-    return true;
-}
-
-const char *remote_setting(struct remote *remote, const char *name) {
-    const redisReply *reply = remote_call(remote, WORDS("CONFIG", "GET", name));
-    if (reply == NULL) return NULL;
-    if (reply->elements == 2) return formatted("%s", text_of(reply->element[1]).data);
-    remote->failure = FAILURE_REFUSED;
-    remote->error = formatted("CONFIG GET does not show %s", name);
-    return NULL;
-}
 
 int64_t remote_min_replicas(struct remote *remote) {
     const char *value = remote_setting(remote, "min-replicas-to-write");
@@ -80,7 +34,8 @@ const char *remote_sentinels(struct remote *remote) {
     const redisReply *reply = remote_call(remote, WORDS("CLIENT", "LIST", "TYPE", "pubsub"));
     if (reply == NULL) return NULL;
     const char *hosts = "";
-    for (struct bytes lines = text_of(reply), line, word; text_split(&lines, '\n', &line);) {
+    for (struct bytes lines = bytes_of(reply->str, reply->len), line, word;
+         text_split(&lines, '\n', &line);) {
         if (!text_contains(line, " name=sentinel-")) continue;
         while (text_split(&line, ' ', &word)) {
             const char *colon = memrchr(word.data, ':', word.size);
@@ -150,20 +105,14 @@ void move_catch_signals(void) {
     signal(SIGHUP, note_signal);
 }
 
-static int64_t now_seconds(void) {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec;
-}
-
 enum copy_state move_observe(struct move *move) {
-    for (int64_t end = now_seconds() + PATIENCE_SECONDS;; usleep(PAUSE_US)) {
+    for (int64_t end_ms = connection_now_ms() + PATIENCE_MS;;) {
         struct remote *node = move->node;
         if (is_interrupted) fail("repeat the command", "interrupted");
-        bool has_info = remote_call(node, WORDS("RAFT", "BARRIER", "1000")) && remote_refresh(node);
+        bool has_info = remote_try(node, WORDS("RAFT", "BARRIER", "1000")) && remote_refresh(node);
         if (has_info && !text_is(text_field(node->info, "source_state"), "ending"))
             return copy_state(node->info, move->redis.info);
-        if (now_seconds() >= end || (!has_info && node->failure >= FAILURE_PERMISSION))
+        if ((!has_info && node->failure >= FAILURE_PERMISSION) || !request_pause(end_ms))
             fail("see `hamok status`, and repeat the command", "%s: %s", remote_name(node),
                  has_info ? "REPLICAOF NO ONE has not ended" : node->error);
         if (!has_info)
@@ -199,9 +148,9 @@ static const char *advise(const struct move *move, enum copy_state state, const 
 }
 
 enum copy_state move_await_copy(struct move *move, int seconds) {
-    int64_t began = now_seconds(), worked = began, reported = began;
+    int64_t began = connection_now_ms(), worked = began, reported = began;
     const char *last = "";
-    for (bool has_offset = false;; usleep(PAUSE_US)) {
+    for (bool has_offset = false;; request_pause(INT64_MAX)) {
         /* Redis changes its replication ID for its first replica. */
         if (!has_offset && !remote_refresh(&move->redis))
             fail(remote_advice(&move->redis), "%s: %s", remote_name(&move->redis),
@@ -212,15 +161,15 @@ enum copy_state move_await_copy(struct move *move, int seconds) {
         if (state == COPY_NONE || (state == COPY_COMPLETE && (is_linked || seconds > 0)))
             return state;
         has_offset = state == COPY_BEHIND;
-        int64_t now = now_seconds();
+        int64_t now = connection_now_ms();
         if (text_field(ours, "source_error").size == 0) worked = now;
         const char *wait = describe_wait(move, state);
-        if (state >= COPY_STOPPED || now - worked > PATIENCE_SECONDS)
+        if (state >= COPY_STOPPED || now - worked > PATIENCE_MS)
             fail(advise(move, state, wait), "the cluster cannot follow %s: %s",
                  remote_name(&move->redis), wait);
-        if (seconds > 0 && now - began > seconds)
+        if (seconds > 0 && now - began > (int64_t)seconds * 1000)
             fail("see `hamok status`, and repeat the command", "after %d s, %s", seconds, wait);
-        if (now - reported < 2 || strcmp(wait, last) == 0) continue;
+        if (now - reported < REPORT_MS || strcmp(wait, last) == 0) continue;
         progress("Waiting: %s", last = wait);
         reported = now;
     }

@@ -2,7 +2,7 @@
  * the wait for the copy. They derive each step from the state of these servers. */
 #pragma once
 
-#include "src/admin/client/target.h"
+#include "src/admin/client/request.h"
 #include "src/admin/core/copy.h"
 #include "src/admin/core/view.h"
 
@@ -21,21 +21,6 @@
 /* The fence adds this to min-replicas-to-write, so the original value needs no record. */
 enum { FENCE = 1000 * 1000 };
 
-/* A Redis or a node. It connects on demand, and again after a failure. */
-struct remote {
-    struct endpoint endpoint;
-    struct connection *connection;
-    enum failure failure; /* of the last request, like `error` */
-    const char *error;
-    struct bytes info;  /* of the last remote_refresh() that has succeeded */
-    struct buffer text; /* owns `info` */
-};
-
-const char *remote_name(const struct remote *remote);
-/* NULL after a failure or an error reply. The request must be safe to repeat. */
-const redisReply *remote_call(struct remote *remote, const char *const *words);
-bool remote_refresh(struct remote *remote);
-const char *remote_setting(struct remote *remote, const char *name); /* NULL on failure */
 /* Its min-replicas-to-write, or -1 on failure. */
 int64_t remote_min_replicas(struct remote *remote);
 /* Why the cut-over could not stop the writes of this Redis, or NULL. It changes nothing. */

@@ -126,7 +126,7 @@ static void await_answers(struct survey *survey) {
         for (size_t i = 0; i < survey->view.answer_count; i++)
             if (take_replies(survey, i)) waiting[count++] = survey->connections[i];
         if (count == 0 || (survey->ends_early && survey->has_data_node)) return;
-        connection_poll(waiting, count);
+        connection_poll(waiting, count, -1);
     }
 }
 

@@ -1,13 +1,11 @@
 /* terminal.c: see terminal.h. */
 #include "src/admin/terminal.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/printable.h"
-#include "src/admin/core/text.h"
 
 static const char *format_list(const char *format, va_list arguments) {
     static struct buffer kept; /* keeps the texts reachable for a leak checker */
@@ -32,28 +30,38 @@ const char *formatted(const char *format, ...) {
     return text;
 }
 
+static const char *keep(struct buffer *text) {
+    const char *kept = formatted("%.*s", SPAN(*text));
+    buffer_clear(text);
+    return kept;
+}
+
 const char *shell_word(const char *value) {
-    const char *word = "";
-    bool is_plain = value[0] != '\0';
-    for (; *value != '\0'; value++) {
-        is_plain &= isalnum((unsigned char)*value) || strchr("/.:,@_-", *value) != NULL;
-        word = *value == '\'' ? formatted("%s'\"'\"'", word) : formatted("%s%c", word, *value);
-    }
-    return is_plain ? word : formatted("'%s'", word);
+    struct buffer word = {0};
+    text_append_word(&word, bytes_of_text(value));
+    return keep(&word);
 }
 
 static const char *repeated_options = "";
 
-void terminal_repeat_option(const char *name, const char *value) {
-    repeated_options = formatted("%s %s %s", repeated_options, name, shell_word(value));
+const char *hamok_command(const char *const *words) {
+    struct buffer command = {0};
+    text_append_command(&command, words, repeated_options);
+    return keep(&command);
+}
+
+const char *terminal_options(void) {
+    return repeated_options;
+}
+
+void terminal_set_options(const char *options) {
+    repeated_options = options;
 }
 
 const char *terminal_advice(struct bytes text) {
     struct buffer advice = {0};
-    text_add_options(text, repeated_options, &advice);
-    const char *kept = formatted("%.*s", SPAN(advice));
-    buffer_clear(&advice);
-    return kept;
+    text_add_options(text, text_contains(text, repeated_options) ? "" : repeated_options, &advice);
+    return keep(&advice);
 }
 
 static void print(FILE *file, const char *before, const char *text, const char *after) {

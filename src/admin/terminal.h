@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "src/admin/core/text.h"
 
 /* Formatted text that stays valid until the program ends. */
 PRINTF_LIKE(1, 2) const char *formatted(const char *format, ...);
@@ -13,8 +14,13 @@ PRINTF_LIKE(1, 2) const char *formatted(const char *format, ...);
 /* The text as one word of a printed command, in quotes if a shell needs them. */
 const char *shell_word(const char *value);
 
-/* The hamok commands in later messages get this option, so that they reach the same cluster. */
-void terminal_repeat_option(const char *name, const char *value);
+/* A command that a shell can run, and that reaches the same cluster: HAMOK("restore", path). The
+ * words end at the first NULL. */
+const char *hamok_command(const char *const *words);
+#define HAMOK(...) hamok_command(WORDS(__VA_ARGS__))
+/* The target's options in those commands, for text_append_command() in pure code. */
+const char *terminal_options(void);
+void terminal_set_options(const char *options);
 /* The text with those options. */
 const char *terminal_advice(struct bytes text);
 

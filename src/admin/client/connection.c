@@ -3,10 +3,12 @@
 #include "src/admin/client/connection.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -23,6 +25,8 @@
 
 enum { CANDIDATES_MAX = 8, READ_BYTES = 64 * 1024, WRITE_BYTES_MAX = 1 << 20 };
 enum { PEM_BYTES_MAX = 1 << 20 };
+/* The resolver waits 5 s for each dead name server, and may do so for each search domain. */
+enum { LOOKUP_TIMEOUT_MS = 60 * 1000, ATTEMPT_MS_MIN = 500 };
 
 enum phase { RESOLVING, CONNECTING, HANDSHAKING, LOGGING_IN, READY, FAILED };
 
@@ -42,18 +46,20 @@ struct connection {
     short events; /* what the handshake waits for */
     struct candidates candidates;
     size_t tried;
-    int64_t deadline_ms, attempt_deadline_ms;
+    int timeout_ms;
+    int64_t progress_ms; /* when it last made progress */
+    int64_t lost_ms;     /* spent on candidates that did not respond */
     struct buffer output;
     size_t sent, login_size; /* of the output */
     size_t spare_size;       /* of a second login, which follows the first in the output */
     redisReader *reader;
     redisReply *reply;
-    bool needs_no_password;
+    bool needs_no_password, awaited_login;
     enum failure failure;
     char error[ERROR_TEXT_SIZE];
 };
 
-static int64_t now_ms(void) {
+int64_t connection_now_ms(void) {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
@@ -104,7 +110,15 @@ static const char *describe_file(const char *path, enum pem_kind kind) {
 }
 
 static const char *load_files(SSL_CTX *tls, const struct tls_files *files) {
-    if (files->ca == NULL && SSL_CTX_set_default_verify_paths(tls) != 1)
+    if (files->ciphers != NULL && SSL_CTX_set_cipher_list(tls, files->ciphers) != 1)
+        return formatted("the ciphers %s: %s", files->ciphers, tls_error());
+    if (files->ciphersuites != NULL && SSL_CTX_set_ciphersuites(tls, files->ciphersuites) != 1)
+        return formatted("the ciphersuites %s: %s", files->ciphersuites, tls_error());
+    if (files->ca_directory != NULL && (access(formatted("%s/.", files->ca_directory), X_OK) != 0 ||
+                                        SSL_CTX_load_verify_dir(tls, files->ca_directory) != 1))
+        return formatted("%s: %s", files->ca_directory, strerror(errno));
+    if (files->ca == NULL && files->ca_directory == NULL &&
+        SSL_CTX_set_default_verify_paths(tls) != 1)
         return formatted("the system's CAs: %s", tls_error());
     if (files->ca != NULL && SSL_CTX_load_verify_locations(tls, files->ca, NULL) != 1)
         return describe_file(files->ca, PEM_CERTIFICATE);
@@ -127,20 +141,39 @@ struct ssl_ctx_st *connection_load_tls(const struct tls_files *files, const char
         return NULL;
     }
     SSL_CTX_set_min_proto_version(tls, TLS1_2_VERSION);
-    SSL_CTX_set_verify(tls, SSL_VERIFY_PEER, NULL);
+    SSL_CTX_set_verify(tls, files->is_insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
     SSL_CTX_set_options(tls, SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_RENEGOTIATION);
     SSL_CTX_set_mode(tls, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     return tls;
 }
 
+const char *endpoint_sni(const struct endpoint *endpoint) {
+    if (endpoint->sni != NULL) return endpoint->sni;
+    return address_is_numeric(&endpoint->address) ? NULL : endpoint->address.host;
+}
+
 static bool begin_tls(struct connection *connection) {
-    char *host = connection->endpoint.address.host;
+    char name[HOST_SIZE]; /* OpenSSL wants a pointer without const */
+    const char *sni = endpoint_sni(&connection->endpoint);
     SSL *ssl = connection->ssl = SSL_new(connection->endpoint.tls);
     if (ssl == NULL || SSL_set_fd(ssl, connection->fd) != 1) return false;
-    X509_VERIFY_PARAM *expected = SSL_get0_param(ssl);
-    if (X509_VERIFY_PARAM_set1_ip_asc(expected, host) == 1) return true;
-    return X509_VERIFY_PARAM_set1_host(expected, host, 0) == 1 &&
-           SSL_set_tlsext_host_name(ssl, host) == 1;
+    if (sni == NULL) return true;
+    snprintf(name, sizeof(name), "%s", sni);
+    return SSL_set_tlsext_host_name(ssl, name) == 1;
+}
+
+static bool has_expected_name(const struct connection *connection) {
+    const struct endpoint *endpoint = &connection->endpoint;
+    if (endpoint->skips_host_name || SSL_get_verify_mode(connection->ssl) == SSL_VERIFY_NONE)
+        return true;
+    X509 *certificate = SSL_get0_peer_certificate(connection->ssl);
+    const char *host = endpoint->address.host;
+    if (certificate == NULL) return false;
+    if (endpoint->sni != NULL && X509_check_host(certificate, endpoint->sni, 0, 0, NULL) == 1)
+        return true;
+    return address_is_numeric(&endpoint->address)
+               ? X509_check_ip_asc(certificate, host, 0) == 1
+               : X509_check_host(certificate, host, 0, 0, NULL) == 1;
 }
 
 /* After an SSL function has returned `result`: the event that it waits for, or 0 if it failed. */
@@ -153,8 +186,17 @@ static short tls_awaited_event(const struct connection *connection, int result) 
 
 struct lookup {
     struct address address;
-    int fd;
+    int family, fd;
 };
+
+static void add_candidates(struct candidates *found, const struct addrinfo *at, int family,
+                           bool is_wanted) {
+    for (; at != NULL && found->count < CANDIDATES_MAX; at = at->ai_next) {
+        if ((at->ai_family == family) != is_wanted) continue;
+        memcpy(&found->addresses[found->count], at->ai_addr, at->ai_addrlen);
+        found->sizes[found->count++] = at->ai_addrlen;
+    }
+}
 
 /* A thread that shares nothing with the connection, which may be closed before it ends. */
 static void *resolve(void *argument) {
@@ -162,11 +204,10 @@ static void *resolve(void *argument) {
     char port[8];
     snprintf(port, sizeof(port), "%u", lookup->address.port);
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
-    struct candidates found = {.error = getaddrinfo(lookup->address.host, port, &hints, &list)};
-    for (struct addrinfo *at = list; at != NULL && found.count < CANDIDATES_MAX; at = at->ai_next) {
-        memcpy(&found.addresses[found.count], at->ai_addr, at->ai_addrlen);
-        found.sizes[found.count++] = at->ai_addrlen;
-    }
+    const char *host = lookup->address.ip[0] != '\0' ? lookup->address.ip : lookup->address.host;
+    struct candidates found = {.error = getaddrinfo(host, port, &hints, &list)};
+    add_candidates(&found, list, lookup->family, true);
+    add_candidates(&found, list, lookup->family, false);
     if (list != NULL) freeaddrinfo(list);
     send(lookup->fd, &found, sizeof(found), MSG_NOSIGNAL);
     close(lookup->fd);
@@ -182,7 +223,7 @@ static void begin_lookup(struct connection *connection) {
     }
     connection->fd = ends[0];
     struct lookup *lookup = memory_allocate(sizeof(*lookup));
-    *lookup = (struct lookup){connection->endpoint.address, ends[1]};
+    *lookup = (struct lookup){connection->endpoint.address, connection->endpoint.family, ends[1]};
     pthread_t thread;
     if (pthread_create(&thread, NULL, resolve, lookup) == 0)
         pthread_detach(thread);
@@ -190,17 +231,15 @@ static void begin_lookup(struct connection *connection) {
         resolve(lookup);
 }
 
-/* Tries the next candidate, or fails with the last one's error. Each gets a share of the remaining
- * time, because one name may stand for several machines, of which one is dead. */
+/* Tries the next candidate, or fails with the last one's error. */
 static void try_next(struct connection *connection, enum failure failure, const char *error) {
     const struct candidates *candidates = &connection->candidates;
     while (connection->tried < candidates->count) {
-        int64_t now = now_ms(), left = (int64_t)(candidates->count - connection->tried);
         size_t at = connection->tried++;
         const struct sockaddr *address = (const struct sockaddr *)&candidates->addresses[at];
         close_socket(connection);
         connection->phase = CONNECTING;
-        connection->attempt_deadline_ms = now + (connection->deadline_ms - now) / left;
+        connection->progress_ms = connection_now_ms();
         connection->fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         if (connection->fd >= 0 &&
             (connect(connection->fd, address, candidates->sizes[at]) == 0 || errno == EINPROGRESS))
@@ -236,12 +275,16 @@ static void shake_hands(struct connection *connection) {
     ERR_clear_error();
     int result = SSL_connect(connection->ssl);
     if (result == 1) {
-        begin_exchange(connection);
+        if (has_expected_name(connection))
+            begin_exchange(connection);
+        else
+            try_next(connection, FAILURE_TLS, "hostname mismatch");
         return;
     }
     connection->events = tls_awaited_event(connection, result);
     if (connection->events != 0) return;
     long verdict = SSL_get_verify_result(connection->ssl);
+    if (SSL_get_verify_mode(connection->ssl) == SSL_VERIFY_NONE) verdict = X509_V_OK;
     try_next(connection, FAILURE_TLS,
              verdict == X509_V_OK ? tls_error() : X509_verify_cert_error_string(verdict));
 }
@@ -279,29 +322,35 @@ static void write_output(struct connection *connection) {
                                                   : write(connection->fd, data, size);
         if (written <= 0) break;
         connection->sent += (size_t)written;
+        connection->progress_ms = connection_now_ms();
     }
     if (connection->phase != READY || connection->sent <= connection->output.size / 2) return;
     buffer_consume(&connection->output, connection->sent);
     connection->sent = 0;
 }
 
-/* The buffer holds a whole TLS record, so OpenSSL keeps no bytes that poll() would miss. */
-static void read_input(struct connection *connection) {
-    char data[READ_BYTES];
+/* Returns 0 if nothing has arrived, or after a failure. */
+static size_t read_socket(struct connection *connection, void *data, size_t capacity) {
+    if (capacity > INT_MAX) capacity = INT_MAX;
     ERR_clear_error();
-    ssize_t size = connection->ssl != NULL ? SSL_read(connection->ssl, data, sizeof(data))
-                                           : read(connection->fd, data, sizeof(data));
-    if (size > 0) {
-        redisReaderFeed(connection->reader, data, (size_t)size);
-        return;
-    }
+    ssize_t size = connection->ssl != NULL ? SSL_read(connection->ssl, data, (int)capacity)
+                                           : read(connection->fd, data, capacity);
+    if (size > 0) return (size_t)size;
     if (connection->ssl != NULL ? tls_awaited_event(connection, (int)size) != 0
                                 : size < 0 && errno == EAGAIN)
-        return;
+        return 0;
     if (ERR_peek_error() != 0)
         set_failure(connection, FAILURE_TLS, tls_error());
     else
         set_failure(connection, FAILURE_NETWORK, "the server has closed the connection");
+    return 0;
+}
+
+/* The buffer holds a whole TLS record, so OpenSSL keeps no bytes that poll() would miss. */
+static void read_input(struct connection *connection) {
+    char data[READ_BYTES];
+    size_t size = read_socket(connection, data, sizeof(data));
+    if (size > 0) redisReaderFeed(connection->reader, data, size);
 }
 
 static const redisReply *parse_reply(struct connection *connection) {
@@ -320,15 +369,20 @@ static void finish_login(struct connection *connection) {
     if (reply->type != REDIS_REPLY_ERROR || connection->needs_no_password) {
         connection->phase = READY;
         connection->sent += connection->spare_size;
+        if (connection->endpoint.on_login != NULL) connection->endpoint.on_login();
     } else if (connection->spare_size > 0) {
         connection->login_size += connection->spare_size;
         connection->spare_size = 0;
     } else {
+        /* The error for an unknown AUTH would repeat the password. */
+        char *echo = strstr(reply->str, ", with args");
+        if (echo != NULL) *echo = '\0';
         set_failure(connection, failure_of_error_reply(error), reply->str);
     }
 }
 
 static void advance(struct connection *connection) {
+    connection->progress_ms = connection_now_ms();
     if (connection->phase == RESOLVING) {
         finish_lookup(connection);
     } else if (connection->phase == CONNECTING) {
@@ -342,12 +396,21 @@ static void advance(struct connection *connection) {
     write_output(connection);
 }
 
+static bool is_trying_candidate(const struct connection *connection) {
+    return connection->phase == CONNECTING || connection->phase == HANDSHAKING;
+}
+
+/* The candidates share one timeout, because a name may stand for several dead machines. */
 static int64_t due_ms(const struct connection *connection) {
-    bool has_alternative = (connection->phase == CONNECTING || connection->phase == HANDSHAKING) &&
-                           connection->tried < connection->candidates.count;
-    return has_alternative && connection->attempt_deadline_ms < connection->deadline_ms
-               ? connection->attempt_deadline_ms
-               : connection->deadline_ms;
+    int64_t chosen_ms = connection->endpoint.connect_timeout_ms, limit_ms = connection->timeout_ms;
+    if (connection->phase == RESOLVING) limit_ms = LOOKUP_TIMEOUT_MS;
+    if (chosen_ms > limit_ms || (chosen_ms > 0 && connection->phase < READY)) limit_ms = chosen_ms;
+    if (is_trying_candidate(connection) && limit_ms > ATTEMPT_MS_MIN) {
+        size_t left = connection->candidates.count - connection->tried + 1;
+        limit_ms = (limit_ms - connection->lost_ms) / (int64_t)left;
+        if (limit_ms < ATTEMPT_MS_MIN) limit_ms = ATTEMPT_MS_MIN;
+    }
+    return connection->progress_ms + limit_ms;
 }
 
 static void expire(struct connection *connection) {
@@ -356,7 +419,9 @@ static void expire(struct connection *connection) {
                                          [HANDSHAKING] = "no TLS handshake in time",
                                          [LOGGING_IN] = "no reply to the login in time",
                                          [READY] = "no reply in time"};
-    if (due_ms(connection) < connection->deadline_ms)
+    connection->awaited_login = connection->phase == LOGGING_IN;
+    connection->lost_ms += connection_now_ms() - connection->progress_ms;
+    if (is_trying_candidate(connection))
         try_next(connection, FAILURE_TIMEOUT, errors[connection->phase]);
     else
         set_failure(connection, FAILURE_TIMEOUT, errors[connection->phase]);
@@ -368,7 +433,7 @@ static short awaited_events(const struct connection *connection) {
     return sendable(connection) > 0 ? POLLIN | POLLOUT : POLLIN;
 }
 
-void connection_poll(struct connection *const *connections, size_t count) {
+void connection_poll(struct connection *const *connections, size_t count, int wait_ms) {
     struct pollfd *fds = memory_allocate(count * sizeof(*fds));
     int64_t first_due_ms = INT64_MAX;
     for (size_t i = 0; i < count; i++) {
@@ -378,9 +443,11 @@ void connection_poll(struct connection *const *connections, size_t count) {
         fds[i] = (struct pollfd){.fd = connection->fd, .events = awaited_events(connection)};
         if (due_ms(connection) < first_due_ms) first_due_ms = due_ms(connection);
     }
-    int64_t wait_ms = first_due_ms - now_ms();
-    if (first_due_ms != INT64_MAX) poll(fds, count, wait_ms > 0 ? (int)wait_ms : 0);
-    int64_t now = now_ms();
+    int64_t left_ms = first_due_ms - connection_now_ms(),
+            limit_ms = wait_ms < 0 ? INT_MAX : wait_ms;
+    if (left_ms > limit_ms) left_ms = limit_ms;
+    if (first_due_ms != INT64_MAX) poll(fds, count, left_ms > 0 ? (int)left_ms : 0);
+    int64_t now = connection_now_ms();
     for (size_t i = 0; i < count; i++) {
         if (fds[i].revents != 0) advance(connections[i]);
         if (fds[i].fd >= 0 && connections[i]->phase != FAILED && now >= due_ms(connections[i]))
@@ -427,7 +494,7 @@ void connection_close(struct connection *connection) {
 
 bool connection_establish(struct connection *connection) {
     while (connection->phase < READY)
-        connection_poll(&connection, 1);
+        connection_poll(&connection, 1, -1);
     return connection->phase == READY;
 }
 
@@ -464,7 +531,7 @@ const redisReply *connection_receive(struct connection *connection, int timeout_
     const redisReply *reply;
     connection_set_timeout(connection, timeout_ms);
     while ((reply = connection_take(connection)) == NULL && connection->phase != FAILED)
-        connection_poll(&connection, 1);
+        connection_poll(&connection, 1, -1);
     return reply;
 }
 
@@ -474,13 +541,52 @@ const redisReply *connection_call(struct connection *connection, int timeout_ms,
     return connection_receive(connection, timeout_ms);
 }
 
+size_t connection_read(struct connection *connection, void *data, size_t capacity, int wait_ms) {
+    redisReader *reader = connection->reader;
+    size_t size = reader->len - reader->pos; /* has arrived together with the last reply */
+    if (size > capacity) size = capacity;
+    if (size > 0) memcpy(data, reader->buf + reader->pos, size);
+    reader->pos += size;
+    for (bool has_waited = false; size == 0 && connection->phase == READY; has_waited = true) {
+        write_output(connection);
+        size = read_socket(connection, data, capacity);
+        if (size > 0 || has_waited || connection->phase != READY) break;
+        if (poll(&(struct pollfd){connection->fd, awaited_events(connection)}, 1, wait_ms) > 0)
+            connection->progress_ms = connection_now_ms();
+    }
+    if (size > 0) connection->progress_ms = connection_now_ms();
+    if (connection->phase == READY && connection_now_ms() >= due_ms(connection)) expire(connection);
+    return size;
+}
+
 void connection_set_timeout(struct connection *connection, int timeout_ms) {
-    connection->deadline_ms = now_ms() + timeout_ms;
+    connection->timeout_ms = timeout_ms;
+    connection->progress_ms = connection_now_ms();
 }
 
 /* Replies that arrived before a failure are still returned. */
 const redisReply *connection_take(struct connection *connection) {
     return connection->phase < READY ? NULL : parse_reply(connection);
+}
+
+size_t connection_ip_count(const struct connection *connection) {
+    return connection->endpoint.socket != NULL ? 0 : connection->candidates.count;
+}
+
+struct address connection_ip(const struct connection *connection, size_t index) {
+    CHECK(index < connection_ip_count(connection));
+    struct address address = connection->endpoint.address;
+    getnameinfo((const struct sockaddr *)&connection->candidates.addresses[index],
+                connection->candidates.sizes[index], address.ip, IP_SIZE, NULL, 0, NI_NUMERICHOST);
+    return address;
+}
+
+struct address connection_peer(const struct connection *connection) {
+    return connection_ip(connection, connection->tried - 1);
+}
+
+bool connection_awaited_login(const struct connection *connection) {
+    return connection->awaited_login;
 }
 
 enum failure connection_failure(const struct connection *connection) {

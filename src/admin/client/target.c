@@ -88,7 +88,7 @@ void target_default_to_localhost(const struct invocation *invocation) {
     bool has_tls = setting(CA) != NULL || setting(CERTIFICATE) != NULL;
     store(URL, has_tls ? "rediss://localhost:6379" : "redis://localhost:6379");
     fprintf(stderr, "Without --setup or --url, the default is %s\n", setting(URL));
-    terminal_repeat_option("--url", setting(URL));
+    terminal_set_options(formatted(" --url %s", setting(URL)));
 }
 
 /* These three return whether the target uses TLS. */
@@ -122,6 +122,7 @@ static bool use_setup(struct target *target) {
 
 static bool use_socket(struct target *target) {
     target->seed_count = 1;
+    target->is_chosen = true;
     snprintf(target->seeds[0].host, HOST_SIZE, "%s", target->socket);
     target->files = (struct tls_files){0};
     return false;
@@ -166,13 +167,15 @@ const struct target *target_open(const struct invocation *invocation) {
                "a certificate is given, but the connection would not use TLS");
     for (const struct option_row *row = target_options; row->name != NULL; row++)
         if (invocation_option(invocation, row->name) != NULL)
-            terminal_repeat_option(row->name, invocation_option(invocation, row->name));
+            terminal_set_options(formatted("%s %s %s", terminal_options(), row->name,
+                                           shell_word(invocation_option(invocation, row->name))));
     return &target;
 }
 
 struct endpoint target_endpoint(const struct target *target, const struct address *address) {
     struct endpoint endpoint = {*address,         target->socket, target->user,
                                 target->password, target->tls,    target->spare_password};
+    endpoint.connect_timeout_ms = target->connect_timeout_ms;
     const char *own = target->setup != NULL && strcmp(target->user, "admin") == 0
                           ? setup_witness_password(target->setup, address->host)
                           : NULL;

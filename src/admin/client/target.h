@@ -14,6 +14,8 @@ struct target {
     const char *socket; /* NULL unless it is a Unix socket, which reaches only one node */
     struct address seeds[URL_HOSTS_MAX];
     size_t seed_count;
+    bool is_chosen;              /* -h, -p or a socket names one node, which is the only seed */
+    int connect_timeout_ms;      /* 0 unless the user has given one; see struct endpoint */
     const char *user, *password; /* may be NULL */
     const char *spare_password;  /* see struct endpoint */
     struct tls_files files;

@@ -188,7 +188,7 @@ static void adopt_fence(void) {
     for (size_t i = 0; i < move->view.node_count; i++)
         missing += !move->view.nodes[i].is_witness;
     for (size_t i = 0; i < move->node_count; i++)
-        missing -= remote_call(&move->nodes[i], WORDS("RAFT", "BARRIER", "1000")) != NULL;
+        missing -= remote_try(&move->nodes[i], WORDS("RAFT", "BARRIER", "1000")) != NULL;
     if (move_observe(move) != COPY_NONE && missing == 0) at_exit = FENCE_LIFTED;
 }
 
@@ -235,7 +235,7 @@ static void promote(void) {
     for (int attempt = 0; state == COPY_COMPLETE && attempt < PROMOTIONS_MAX; attempt++) {
         bool may_lift = at_exit == FENCE_LIFTED;
         at_exit = FENCE_KEPT;
-        if (remote_call(move->node, WORDS("REPLICAOF", "NO", "ONE")) == NULL) {
+        if (remote_try(move->node, WORDS("REPLICAOF", "NO", "ONE")) == NULL) {
             error = move->node->error;
             if (may_lift && move->node->failure >= FAILURE_PERMISSION) at_exit = FENCE_LIFTED;
         }

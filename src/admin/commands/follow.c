@@ -59,8 +59,7 @@ static void find_master(struct remote *redis, const struct url *url, const char 
         fail("choose one of its SENTINEL MASTERS with --master NAME", "the Sentinel at %s %s",
              remote_name(&host), name == NULL ? "has no single master" : "has no such master");
     progress("The Sentinel at %s names the master %s", remote_name(&host), remote_name(redis));
-    connection_close(redis->connection);
-    redis->connection = NULL;
+    remote_disconnect(redis);
     log_in(redis);
 }
 

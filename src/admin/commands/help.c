@@ -41,28 +41,49 @@ static void print_option_names(const struct option_row *row) {
         printf(" %s", row->name);
 }
 
+/* In the script, `command` has the words of a command's name that have been typed so far. */
 static void print_completion(void) {
-    printf("# bash completion for hamok\n_hamok() {\n    local word command='' words='");
+    printf("# bash completion for hamok\n_hamok() {\n    local word name command='' words='");
     print_option_names(target_options);
     print_option_names(general_options);
-    printf("'\n    local commands='");
+    printf("'\n    local commands=(");
     for (size_t i = 0; commands[i] != NULL; i++)
-        printf(" %s", commands[i]->name);
-    puts(" '\n    for word in \"${COMP_WORDS[@]:1:COMP_CWORD-1}\"; do\n"
-         "        [[ -n $command || $commands != *\" $word \"* ]] || command=$word\n"
-         "    done\n    case $command in");
+        printf(" '%s'", commands[i]->name);
+    puts(" )\n    for word in \"${COMP_WORDS[@]:1:COMP_CWORD-1}\"; do\n"
+         "        for name in \"${commands[@]}\"; do\n"
+         "            [[ \"$name \" == \"${command#help }$word \"* ]] || continue\n"
+         "            command+=\"$word \"\n            break\n"
+         "        done\n    done\n    case $command in");
     for (size_t i = 0; commands[i] != NULL; i++) {
-        printf("    %s) words+='", commands[i]->name);
+        printf("    '%s ') words+='", commands[i]->name);
         print_option_names(commands[i]->options);
         puts("' ;;");
     }
     printf("    esac\n    word=${COMP_WORDS[COMP_CWORD]}\n    if [[ $word != -* ]]; then\n"
-           "        [[ ${command:-help} == help ]] || return 0\n        [[ '");
-    print_option_names(target_options);
-    puts(" ' != *\" ${COMP_WORDS[COMP_CWORD-1]} \"* ]] || return 0\n        words=$commands\n    "
-         "fi\n"
+           "        [[ '");
+    for (const struct option_row *row = target_options; row->name != NULL; row++)
+        if (row->value != NULL) printf(" %s", row->name);
+    puts(" ' != *\" ${COMP_WORDS[COMP_CWORD-1]} \"* ]] || return 0\n"
+         "        words='' command=${command#help }\n"
+         "        for name in \"${commands[@]}\"; do\n"
+         "            [[ $name == \"$command\"* ]] || continue\n"
+         "            name=${name#\"$command\"}\n"
+         "            [[ \"$words \" == *\" ${name% *} \"* ]] || words+=\" ${name% *}\"\n"
+         "        done\n    fi\n"
          "    mapfile -t COMPREPLY < <(compgen -W \"$words\" -- \"$word\")\n}\n"
          "complete -o default -F _hamok hamok");
+}
+
+/* One word also describes the commands that begin with it. */
+static void print_topic(const char *topic) {
+    const char *before = "usage: ";
+    for (size_t i = 0; commands[i] != NULL; i++) {
+        if (strcmp(commands[i]->name, topic) != 0 && !commands_is_in_group(commands[i], topic))
+            continue;
+        print_command(before, commands[i]);
+        before = "\nusage: ";
+    }
+    if (before[0] != '\n') commands_fail(topic);
 }
 
 static int run(const struct invocation *invocation) {
@@ -76,7 +97,8 @@ static int run(const struct invocation *invocation) {
         for (size_t i = 0; commands[i] != NULL; i++)
             print_command("\n", commands[i]);
     } else {
-        print_command("usage: ", commands_find(topic));
+        print_topic(invocation->count == 1 ? topic
+                                           : formatted("%s %s", topic, invocation->arguments[1]));
     }
     return 0;
 }
@@ -87,6 +109,6 @@ const struct command help_command = {
     .summary = "describe a command",
     .details = "Describes a command. \"hamok help all\" describes all of them, and\n"
                "\"hamok help completion\" prints the completion for bash.\n",
-    .arguments_max = 1,
+    .arguments_max = 2,
     .run = run,
 };

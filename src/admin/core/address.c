@@ -36,11 +36,15 @@ bool address_equal(const struct address *a, const struct address *b) {
     return a->port == b->port && strcmp(a->host, b->host) == 0;
 }
 
+bool address_is_numeric(const struct address *address) {
+    return strchr(address->host, ':') != NULL ||
+           strspn(address->host, "0123456789.") == strlen(address->host);
+}
+
 bool address_is_loopback(const struct address *address) {
     struct bytes host = bytes_of_text(address->host);
-    bool is_numeric = strspn(address->host, "0123456789.") == host.size;
     return text_is(host, "localhost") || text_is(host, "::1") ||
-           (is_numeric && text_skip(&host, "127."));
+           (address_is_numeric(address) && text_skip(&host, "127."));
 }
 
 static int hex_digit(char digit) {

@@ -3,13 +3,14 @@
 
 #include "base/bytes.h"
 
-enum { HOST_SIZE = 256, DEFAULT_PORT = 6379, URL_HOSTS_MAX = 32, LOGIN_SIZE = 1024 };
+enum { HOST_SIZE = 256, IP_SIZE = 64, DEFAULT_PORT = 6379, URL_HOSTS_MAX = 32, LOGIN_SIZE = 1024 };
 
 /* A host is in lower case and without brackets. It has no character that is special in a shell or
  * a path, and does not begin with a dash or a dot. */
 struct address {
     char host[HOST_SIZE];
     uint16_t port;
+    char ip[IP_SIZE]; /* one numeric address of the host, or empty for any; not compared or shown */
 };
 
 struct address_text {
@@ -23,6 +24,7 @@ bool address_parse(struct address *address, struct bytes text, uint16_t default_
 /* HOST:PORT or [IPV6]:PORT. */
 struct address_text address_text(const struct address *address);
 bool address_equal(const struct address *a, const struct address *b);
+bool address_is_numeric(const struct address *address);
 bool address_is_loopback(const struct address *address);
 
 struct url {

@@ -2,6 +2,7 @@
 #include "src/admin/core/text.h"
 
 #include "base/number.h"
+#include "base/printable.h"
 
 static struct bytes trimmed(struct bytes text) {
     while (text.size > 0 && byte_is_space(text.data[0]))
@@ -66,6 +67,46 @@ bool text_next_numbered(struct bytes *info, const char *prefix, struct bytes *va
         if (text_number(name) >= 0) return true;
     }
     return false;
+}
+
+static bool is_plain(struct bytes word) {
+    for (size_t i = 0; i < word.size; i++) {
+        char byte = byte_lower(word.data[i]);
+        if (byte == '\0' || strchr("abcdefghijklmnopqrstuvwxyz0123456789/.:,@_-+%", byte) == NULL)
+            return false;
+    }
+    return word.size > 0;
+}
+
+/* Within $'...', a shell reads the escapes of printable_append(). */
+void text_append_word(struct buffer *out, struct bytes word) {
+    struct buffer text = {0};
+    printable_append(&text, word);
+    bool has_escapes = text.size != word.size;
+    text.size = 0;
+    for (size_t i = 0; i < word.size; i++) {
+        char byte = word.data[i];
+        if (has_escapes && (byte == '\'' || byte == '\\')) buffer_append_byte(&text, '\\');
+        if (!has_escapes && byte == '\'') buffer_append_bytes(&text, BYTES("'\"'\""));
+        buffer_append_byte(&text, byte);
+    }
+    const char *quote = is_plain(word) ? "" : "'";
+    buffer_append_format(out, "%s%s", has_escapes ? "$" : "", quote);
+    printable_append(out, buffer_bytes(&text));
+    buffer_append_format(out, "%s", quote);
+    buffer_clear(&text);
+}
+
+/* The words after `hamok cli` are a Redis command, which may look like options of ours. */
+void text_append_command(struct buffer *out, const char *const *words, const char *options) {
+    bool is_cli = words[0] != NULL && strcmp(words[0], "cli") == 0;
+    buffer_append_bytes(out, BYTES("hamok"));
+    for (size_t i = 0; words[i] != NULL; i++) {
+        buffer_append_byte(out, ' ');
+        text_append_word(out, bytes_of_text(words[i]));
+        if (is_cli && i == 0) buffer_append_format(out, "%s", options);
+    }
+    if (!is_cli) buffer_append_format(out, "%s", options);
 }
 
 static bool begins_with(struct bytes text, const char *prefix) {

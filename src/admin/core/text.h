@@ -8,6 +8,9 @@
 /* The arguments for "%.*s". */
 #define SPAN(bytes) (int)(bytes).size, (bytes).size == 0 ? "" : (bytes).data
 
+/* A request or a command, as a list that ends with NULL. */
+#define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+
 /* Moves the text up to the next separator from `rest` to `piece`. False if `rest` is empty. */
 bool text_split(struct bytes *rest, char separator, struct bytes *piece);
 /* Removes the prefix if the text begins with it. */
@@ -25,6 +28,13 @@ struct bytes text_part(struct bytes list, const char *name);
 struct bytes text_directive(struct bytes lines, const char *name);
 /* Advances `info` to the next line "prefixN:value", where N is a number. */
 bool text_next_numbered(struct bytes *info, const char *prefix, struct bytes *value);
+
+/* Appends the text as one word of a shell command, in quotes if it needs them. The result has no
+ * control characters. */
+void text_append_word(struct buffer *out, struct bytes word);
+/* Appends "hamok" and the quoted words. `options` is quoted already, and empty or begins with a
+ * space. It goes where `hamok` will take it for options. */
+void text_append_command(struct buffer *out, const char *const *words, const char *options);
 
 /* Appends the advice to `out`, with the options at the end of each hamok command in it. Such a
  * command follows a colon or is `hamok cli`, and ends with its clause. */

@@ -163,18 +163,16 @@ add_defaults() {
 # Sets `words`. As in the other images, quotes have no special meaning.
 split() { read -r -d '' -a words <<<"$1" || true; }
 
-# Prints the user's directives, one in each line. Included files are not read.
-given_lines() {
-    local file line=" ${options[*]}"
-    echo "$HAMOK_DEFAULTS"
+# configured NAME: prints the last value that the user gives to this directive. Included files are not read. The server
+# reports a file that it cannot read when it starts.
+configured() {
+    local file files=()
     for file in "$overrides" "$config_file"; do
-        if [[ -f $file && -r $file ]]; then cat -- "$file" && echo; fi
+        if [[ -f $file && -r $file ]]; then files+=("$file"); fi
     done
-    echo "${line// --/$'\n'}"
+    PATH=$PATH:/usr/local/bin hamok-server --print-directive "$1" - "${files[@]}" "${options[@]}" \
+        <<<"$HAMOK_DEFAULTS" 2>/dev/null || true
 }
-
-# configured PATTERN: prints the last value that the user gives to one of these directives.
-configured() { given_lines | sed -En "s/[\"']?\s*$//; s/^\s*($1)\s+[\"']?//Ip" | tail -n 1; }
 
 is_memory_only() { [[ $(configured raft-log) == [Nn][Oo] ]]; }
 
@@ -256,7 +254,8 @@ set_directory() {
 # refuse_role SOURCE REASON: a new node must not start alone in the place of a part of something larger. An existing
 # node has its role in its data, and may share its environment with applications.
 refuse_role() {
-    [[ -e $directory/node || -n $(configured 'cluster|join') ]] || fail "$1 $2: remove it to start a single node"
+    [[ -e $directory/node || -n $(configured cluster)$(configured join) ]] ||
+        fail "$1 $2: remove it to start a single node"
     warn "$1 is ignored: it $2"
 }
 
@@ -271,7 +270,7 @@ set_role() {
     name=$(first_existing {/opt,}/bitnami/{redis,valkey}-sentinel)
     [ -z "$name" ] || refuse_role "$name" "$NO_SENTINEL"
 
-    [ -z "$(configured 'replicaof|slaveof')" ] || return 0
+    [ -z "$(configured replicaof)$(configured slaveof)" ] || return 0
     read_variable REPLICATION_MODE || true
     name=$variable
     case $value in
@@ -310,7 +309,8 @@ restrict_addresses() {
 # Whether release 0.24 took another password from the file that was read last. It dropped only trailing line feeds, and
 # all line ends if it dropped quotes.
 had_other_password() {
-    [[ $variable == *_FILE && -f ${!variable} && -z $(configured 'requirepass|requirepass-file') ]] || return 1
+    [[ $variable == *_FILE && -f ${!variable} && -z $(configured requirepass)$(configured requirepass-file) ]] ||
+        return 1
     local old
     old=$(<"${!variable}")
     [[ $old != "$value" && ! (-e $directory/variables-without-quotes && ${old//[$'\r\n']/} == "$value") ]]
@@ -339,8 +339,7 @@ set_access() {
     split "${value//,/ }"
     for word in "${words[@]}"; do
         # A second line for a command would fail.
-        grep -Eiq "^\s*rename-command\s+[\"']?${word}[\"']?(\s|$)" <<<"$(given_lines)" ||
-            add_default rename-command "$word" ""
+        [ "$(configured "rename-command $word" | wc -l)" -gt 0 ] || add_default rename-command "$word" ""
     done
     restrict_addresses
     set_password
@@ -472,7 +471,7 @@ options=("${@:2}")
 # The offline tools take no directives.
 for option in "${options[@]}"; do
     if [[ $2 =~ ^(-v|-h|--version|--help)$ ||
-        $option =~ ^--(export|list|recover|(check|convert)-dump|print-secret)$ ]]; then
+        $option =~ ^--(export|list|recover|(check|convert)-dump|print-[a-z]+)$ ]]; then
         directory=$(configured dir)
         run_without_root "${program[@]}" "${options[@]}"
     fi

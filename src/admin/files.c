@@ -47,7 +47,7 @@ const char *const *file_list(const char *directory, const char *pattern) {
     paths.size = 0;
     for (int i = 0; i < count; i++) {
         const char *path = formatted("%s/%s", directory, entries[i]->d_name);
-        if (fnmatch(pattern, entries[i]->d_name, 0) == 0)
+        if (fnmatch(pattern, entries[i]->d_name, FNM_EXTMATCH) == 0)
             buffer_append(&paths, &path, sizeof(path));
         free(entries[i]);
     }

@@ -2,6 +2,7 @@
  * users from the cluster, so it never accepts one that was revoked. */
 #include "src/admin/machine.h"
 
+#include "base/config/config_edit.h"
 #include "src/admin/client/request.h"
 #include "src/admin/core/directives.h"
 #include "src/admin/files.h"
@@ -107,7 +108,7 @@ static void add_witness_login(const struct target *target, struct buffer *text) 
         buffer_append_format(text, "user default off\nuser %s on #%s ~* &* +@all\n", user,
                              secret_hash(target->password));
     else if (target->password != NULL && target->password[0] != '\0')
-        directives_set(BYTES(""), "requirepass", target->password, text); /* can be changed later */
+        config_replace(BYTES(""), "requirepass", target->password, text); /* can be changed later */
     else
         return;
     progress("The witness has only the user %s, with your password. ACL commands do not reach it.",
@@ -124,7 +125,7 @@ static void write_file(const struct membership *cluster, const struct address *a
         const char *name = first_settings[i].name;
         const char *value = membership_setting(cluster, model, name);
         if ((first_settings[i].flags & ~flags) == 0 && value[0] != '\0' && strcmp(value, "0") != 0)
-            directives_set(BYTES(""), name, value, &text);
+            config_replace(BYTES(""), name, value, &text);
     }
     if (is_witness) buffer_append_format(&text, "raft-role witness\n");
     if (is_witness) add_witness_login(&cluster->target, &text);

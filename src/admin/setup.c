@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/config/config_edit.h"
 #include "src/admin/core/directives.h"
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"
@@ -18,12 +19,47 @@ static const char *copy_path(const char *setup, const char *host) {
     return formatted("%s/%s/hamok.conf", setup, host);
 }
 
-static struct bytes read_common(const char *setup) {
-    struct bytes common = file_read(formatted("%s/common.conf", setup));
-    if (common.data == NULL)
+static const char *common_path(const char *setup) {
+    const char *path = formatted("%s/common.conf", setup);
+    if (file_read(path).data == NULL)
         misuse("give --setup the directory that hamok-init has written",
                "there is no set-up in %s: common.conf is missing", setup);
-    return common;
+    return path;
+}
+
+/* Empty if the file does not exist. */
+static struct bytes read_text(const char *path) {
+    struct bytes stored = file_read(path), text;
+    struct buffer file = {.data = (char *)stored.data, .size = stored.size};
+    if (!config_begin_text(&file, &text))
+        misuse("save it as UTF-8", "%s is saved as UTF-16 or UTF-32", path);
+    return text;
+}
+
+static void check_text(const char *path) {
+    static struct buffer error; /* reachable for a leak checker */
+    if (!config_check_text(read_text(path), &error))
+        misuse("correct that line, and repeat the command", "%s, %.*s", path, SPAN(error));
+}
+
+/* NULL without a line for this key of config_edit.h. */
+static const char *lookup(const char *path, const char *key) {
+    struct buffer value = {0};
+    const char *text =
+        config_lookup(read_text(path), key, &value) ? formatted("%.*s", SPAN(value)) : NULL;
+    buffer_clear(&value);
+    return text;
+}
+
+static struct bytes value_of(const char *path, const char *name) {
+    const char *value = lookup(path, name);
+    return bytes_of_text(value == NULL ? "" : value);
+}
+
+/* The files of a machine's folder that can hold directives, and then NULL. They include the files
+ * that its hamok.conf may name with `include` or `aclfile`. Valid like a result of file_list(). */
+static const char *const *list_files(const char *setup, const char *host) {
+    return file_list(formatted("%s/%s", setup, host), "*.@(conf|acl)");
 }
 
 size_t setup_list_machines(const char *setup, struct address machines[static URL_HOSTS_MAX]) {
@@ -36,7 +72,7 @@ size_t setup_list_machines(const char *setup, struct address machines[static URL
     for (int i = 0; i < entry_count; i++) {
         const char *host = entries[i]->d_name;
         if (count < URL_HOSTS_MAX && access(copy_path(setup, host), F_OK) == 0) {
-            int64_t port = text_number(text_directive(setup_read_copy(setup, host), port_name));
+            int64_t port = text_number(value_of(copy_path(setup, host), port_name));
             count +=
                 address_make(&machines[count], bytes_of_text(host), port < 0 ? DEFAULT_PORT : port);
         }
@@ -53,11 +89,16 @@ struct bytes setup_read_copy(const char *setup, const char *host) {
 }
 
 bool setup_is_witness(const char *setup, const char *host) {
-    return text_is(text_directive(setup_read_copy(setup, host), "raft-role"), "witness");
+    return bytes_equal_ignoring_case(value_of(copy_path(setup, host), "raft-role"),
+                                     BYTES("witness"));
 }
 
+/* A line that is misread must not make us send the password unencrypted. */
 bool setup_has_tls(const char *setup) {
-    return text_number(text_directive(read_common(setup), "tls-port")) > 0;
+    const char *common = common_path(setup);
+    if (text_number(value_of(common, "tls-port")) > 0) return true;
+    if (access(formatted("%s/ca.crt", setup), F_OK) == 0) check_text(common);
+    return false;
 }
 
 const char *setup_user_password(const char *setup, const char *user) {
@@ -65,35 +106,44 @@ const char *setup_user_password(const char *setup, const char *user) {
 }
 
 const char *setup_witness_password(const char *setup, const char *host) {
-    struct bytes copy = setup_read_copy(setup, host), line, word;
     if (!setup_is_witness(setup, host)) return NULL;
+    struct config_words words = {0};
     const char *password = NULL;
-    while (text_split(&copy, '\n', &line)) {
-        if (!text_skip(&line, "user admin ")) continue;
-        while (text_split(&line, ' ', &word))
-            if (text_skip(&word, ">")) password = formatted("%.*s", SPAN(word));
-    }
+    for (struct bytes rest = read_text(copy_path(setup, host));
+         config_next_with_key(&rest, "user admin", &words);)
+        for (uint32_t i = 2; i < words.count; i++)
+            if (text_skip(&words.at[i], ">")) password = formatted("%.*s", SPAN(words.at[i]));
+    config_words_clear(&words);
     return password;
 }
 
-/* Whether the copy has hashes for a user, but not that of the user's password file. */
-static bool has_old_password(const char *setup, struct bytes copy) {
-    struct bytes line, user;
-    while (text_split(&copy, '\n', &line)) {
-        if (!text_skip(&line, "user ") || !text_split(&line, ' ', &user)) continue;
-        const char *password = setup_user_password(setup, formatted("%.*s", SPAN(user)));
-        if (password != NULL && text_contains(line, " #") &&
-            !text_contains(line, secret_hash(password)))
-            return true;
+/* Whether a `user` line has hashes, but not that of the user's password file. */
+static bool has_old_password(const char *setup, const char *path) {
+    struct config_words words = {0};
+    bool is_old = false;
+    for (struct bytes rest = read_text(path);
+         !is_old && config_next_with_key(&rest, "user", &words);) {
+        const char *password =
+            words.count < 3 ? NULL
+                            : setup_user_password(setup, formatted("%.*s", SPAN(words.at[1])));
+        bool has_hash = false, has_own = false;
+        for (uint32_t i = 2; i < words.count && password != NULL; i++) {
+            if (!text_skip(&words.at[i], "#")) continue;
+            has_hash = true;
+            has_own |= text_is(words.at[i], secret_hash(password));
+        }
+        is_old = has_hash && !has_own;
     }
-    return false;
+    config_words_clear(&words);
+    return is_old;
 }
 
-static bool has_old_members(const struct view *view, const struct shard *shard, struct bytes copy) {
-    struct bytes list = text_directive(copy, "cluster"), item;
+static bool has_old_members(const struct view *view, const struct shard *shard, struct bytes list) {
     size_t listed = 0, found = 0;
-    for (struct address address; text_split(&list, ',', &item); listed++) {
-        if (!address_parse(&address, item, DEFAULT_PORT)) continue;
+    struct address address;
+    for (struct config_address item; list.size > 0; listed++) {
+        if (!config_next_address(&list, &item) || !address_make(&address, item.host, item.port))
+            continue;
         for (size_t i = shard->first; i < shard->first + shard->count; i++)
             found += address_equal(&view->nodes[i].address, &address);
     }
@@ -101,54 +151,83 @@ static bool has_old_members(const struct view *view, const struct shard *shard, 
 }
 
 void setup_find_outdated(const char *setup, struct view *view) {
-    struct bytes secret = text_directive(read_common(setup), "raft-secret");
+    struct bytes secret = value_of(common_path(setup), "raft-secret");
     for (struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
-        struct bytes copy = setup_read_copy(setup, node->address.host);
-        if (copy.size == 0) continue;
+        const char *copy = copy_path(setup, node->address.host);
+        if (access(copy, F_OK) != 0) continue;
         if (has_old_password(setup, copy))
             node->outdated_copy = "an old password";
-        else if (!bytes_equal(text_directive(copy, "raft-secret"), secret))
+        else if (!bytes_equal(value_of(copy, "raft-secret"), secret))
             node->outdated_copy = "an old raft-secret";
-        else if (has_old_members(view, &view->shards[node->shard], copy))
+        else if (has_old_members(view, &view->shards[node->shard], value_of(copy, "cluster")))
             node->outdated_copy = "an old list of members";
     }
 }
 
 void setup_check_writable(const char *setup) {
-    if (setup != NULL && access(setup, W_OK) != 0)
+    if (setup == NULL) return;
+    if (access(setup, W_OK) != 0)
         fail("run hamok as its owner", "cannot write to %s: %s", setup, strerror(errno));
-}
-
-typedef void edit_function(struct bytes text, const char *name, const char *value,
-                           struct buffer *out);
-
-static void edit_file(const char *path, edit_function *edit, const char *name, const char *value) {
-    struct buffer text = {0};
-    edit(file_read(path), name, value, &text);
-    file_replace(path, buffer_bytes(&text));
-    buffer_clear(&text);
-}
-
-static void edit_copies(const char *setup, bool skips_witnesses, edit_function *edit,
-                        const char *name, const char *value) {
+    check_text(common_path(setup));
     struct address machines[URL_HOSTS_MAX];
     for (size_t i = setup_list_machines(setup, machines); i-- > 0;)
-        if (!skips_witnesses || !setup_is_witness(setup, machines[i].host))
-            edit_file(copy_path(setup, machines[i].host), edit, name, value);
+        for (const char *const *path = list_files(setup, machines[i].host); *path != NULL; path++)
+            check_text(*path);
+}
+
+static void store(const char *path, struct buffer *text) {
+    file_replace(path, buffer_bytes(text));
+    buffer_clear(text);
+}
+
+static void set_line(const char *path, const char *name, const char *value) {
+    struct buffer text = {0};
+    config_replace(read_text(path), name, value, &text);
+    store(path, &text);
 }
 
 void setup_set(const char *setup, const char *name, const char *value) {
-    edit_file(formatted("%s/common.conf", setup), directives_set, name, value);
-    edit_copies(setup, directive_rule(name)->skips_witnesses, directives_set, name, value);
+    set_line(common_path(setup), name, value);
+    struct address machines[URL_HOSTS_MAX];
+    for (size_t i = setup_list_machines(setup, machines); i-- > 0;)
+        if (!directive_rule(name)->skips_witnesses || !setup_is_witness(setup, machines[i].host))
+            set_line(copy_path(setup, machines[i].host), name, value);
 }
 
-void setup_set_password(const char *setup, const char *user, const char *hash) {
-    edit_copies(setup, true, directives_set_password, user, hash);
+/* Returns whether the file has a line for the user. */
+static bool set_password(const char *path, const char *user, const char *password) {
+    if (strcmp(user, "default") == 0 && lookup(path, "requirepass") != NULL)
+        set_line(path, "requirepass", password);
+    struct buffer text = {0};
+    bool is_found = config_replace_password(read_text(path), user, secret_hash(password), &text);
+    if (is_found) file_replace(path, buffer_bytes(&text));
+    buffer_clear(&text);
+    return is_found;
+}
+
+/* The first data nodes have lines for both of hamok-init's users, and added ones have neither. */
+const char *setup_set_password(const char *setup, const char *user, const char *password) {
+    const char *incomplete = NULL, *including = NULL;
+    bool is_common = set_password(common_path(setup), user, password), is_anywhere = false;
+    struct address machines[URL_HOSTS_MAX];
+    for (size_t i = setup_list_machines(setup, machines); i-- > 0;) {
+        if (setup_is_witness(setup, machines[i].host)) continue;
+        bool is_found = false;
+        for (const char *const *path = list_files(setup, machines[i].host); *path != NULL; path++)
+            is_found |= set_password(*path, user, password);
+        is_anywhere |= is_found;
+        const char *copy = copy_path(setup, machines[i].host);
+        if (!is_found && (lookup(copy, "user admin") != NULL || lookup(copy, "user app") != NULL))
+            incomplete = copy;
+        if (lookup(copy, "include") != NULL || lookup(copy, "aclfile") != NULL) including = copy;
+    }
+    if (is_common || (strcmp(user, "admin") != 0 && strcmp(user, "app") != 0)) return NULL;
+    return incomplete != NULL || is_anywhere ? incomplete : including;
 }
 
 void setup_set_line(const char *setup, const char *host, const char *name, const char *value) {
-    const char *path = host == NULL ? formatted("%s/common.conf", setup) : copy_path(setup, host);
-    if (access(path, F_OK) == 0) edit_file(path, directives_set, name, value);
+    const char *path = host == NULL ? common_path(setup) : copy_path(setup, host);
+    if (access(path, F_OK) == 0) set_line(path, name, value);
 }
 
 /* An unused path in removed_machines. */
@@ -174,17 +253,14 @@ void setup_set_aside(const char *setup, const char *host) {
     progress("Moved the old folder of %s to %s", host, place);
 }
 
-static void drop_users(struct bytes text, const char *name, const char *value, struct buffer *out) {
-    for (struct bytes line; text_split(&text, '\n', &line);)
-        if (text_directive(line, "user").size == 0) buffer_append_format(out, "%.*s\n", SPAN(line));
-    directives_set(text, name, value, out);
-}
-
 void setup_drop_users(const char *setup, const char *host) {
-    struct bytes copy = setup_read_copy(setup, host);
-    if (!text_contains(copy, "\nuser admin ")) return;
+    const char *copy = copy_path(setup, host);
+    if (lookup(copy, "user admin") == NULL && lookup(copy, "user app") == NULL) return;
     const char *place = place_aside(setup, formatted("%s.conf", host));
-    file_replace(place, copy);
-    edit_file(copy_path(setup, host), drop_users, "user default", "off");
+    file_replace(place, file_read(copy));
+    struct buffer text = {0};
+    config_drop(read_text(copy), "user", &text);
+    buffer_append_format(&text, "user default off\n");
+    store(copy, &text);
     progress("Saved the old hamok.conf of %s as %s", host, place);
 }

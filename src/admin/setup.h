@@ -16,12 +16,13 @@ const char *setup_witness_password(const char *setup, const char *host);
 /* Sets `outdated_copy` of the nodes whose hamok.conf has an old password, secret or member list. */
 void setup_find_outdated(const char *setup, struct view *view);
 
-/* Ends the program unless it can change the set-up, which may be NULL. */
+/* Ends the program unless it can write the set-up, and understands its files. It may be NULL. */
 void setup_check_writable(const char *setup);
 /* Sets a directive in common.conf, and in the hamok.conf of each machine that it concerns. */
 void setup_set(const char *setup, const char *name, const char *value);
-/* Replaces the user's passwords in the hamok.conf of each data node. */
-void setup_set_password(const char *setup, const char *user, const char *hash);
+/* Replaces the user's passwords in common.conf and in the files of each data node. Returns NULL, or
+ * a file that should have a line for the user, but has none. */
+const char *setup_set_password(const char *setup, const char *user, const char *password) MUST_USE;
 /* Replaces or adds a directive in that file, or without a host in common.conf, if the file exists.
  */
 void setup_set_line(const char *setup, const char *host, const char *name, const char *value);

@@ -15,6 +15,7 @@
 #include "src/server/cluster/profiles.h"
 #include "src/server/commands/user_validator.h"
 #include "src/server/config/config_file.h"
+#include "src/server/config/config_print.h"
 #include "src/server/config/daemon.h"
 #include "src/server/config/secret_files.h"
 #include "src/server/config/stdin_watch.h"
@@ -72,6 +73,8 @@ static int print_help(void) {
            "                    [--drop-modules] [--rdb-version-check strict]\n"
            "       hamok-server --merge-dumps OUT IN...\n"
            "       hamok-server --print-secret FILE\n"
+           "       hamok-server --print-config FILE\n"
+           "       hamok-server --print-directive NAME FILE...\n"
            "       hamok-server -v or --version\n"
            "       hamok-server -h or --help\n\n"
            "Examples:\n"
@@ -400,6 +403,10 @@ int main(int count, char **arguments) {
         if (strcmp(option, "--merge-dumps") == 0) return merge_dumps_main(count - 2, arguments + 2);
         if (strcmp(option, "--print-secret") == 0 && count == 3)
             return secret_file_print(arguments[2]);
+        if (strcmp(option, "--print-config") == 0 && count == 3)
+            return config_print_file(arguments[2]);
+        if (strcmp(option, "--print-directive") == 0 && count >= 3)
+            return config_print_directive(count - 2, arguments + 2);
     }
     if (convert_dump_is_requested(count - 1, arguments + 1))
         return convert_dump_main(count - 1, arguments + 1);

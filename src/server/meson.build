@@ -6,7 +6,6 @@ config_sources = files(
   'config/module_lines.c',
   'config/slot_text.c',
   'config/config_record.c',
-  'config/hidden_text.c',
   'config/time_text.c',
 )
 if units
@@ -164,6 +163,7 @@ server_sources = files(
   'commands/user_validator.c',
   'commands/wait_commands.c',
   'config/config_file.c',
+  'config/config_print.c',
   'config/daemon.c',
   'config/secret_files.c',
   'config/stdin_watch.c',

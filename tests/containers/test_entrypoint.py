@@ -23,6 +23,7 @@ pytestmark = pytest.mark.no_sanitizers
 ENTRYPOINT = ROOT / "scripts/container/docker-entrypoint.sh"
 HEALTHCHECK = ROOT / "scripts/container/hamok-healthcheck"
 SERVER_PATH = f"{os.path.dirname(build.SERVER)}:{os.environ['PATH']}"
+STAND_IN = '#!/bin/bash\n[ "$1" != --print-directive ] || exec "$SERVER" "$@"\n'
 AWKWARD_PASSWORD = 'a "b" \\n #c\'\nport 1\r$HOME é'
 # As root, the entry point would change the owner of this machine's /data.
 NOT_ROOT = {"user": 65534, "group": 65534, "extra_groups": []} if os.geteuid() == 0 else {}
@@ -108,12 +109,13 @@ SERVICE_LINKS = {f"REDIS{service}_{name}": value
 
 
 def start(directory, arguments, environment):
-    """bash reads the script from its input, because the checkout may be closed to that user."""
-    with open(ENTRYPOINT, "rb") as script:
+    """The script and the server are passed as open files, because the checkout may be closed to that user."""
+    with open(ENTRYPOINT, "rb") as script, open(build.SERVER, "rb") as program:
         return subprocess.Popen(["bash", "-s", "--", *map(str, arguments)], stdin=script, stdout=subprocess.PIPE,
                                 stderr=subprocess.STDOUT, text=True, cwd=directory, umask=0o022,
-                                env={"PATH": f"{directory}:/usr/bin:/bin", **environment},
-                                preexec_fn=die_with_parent, **NOT_ROOT)
+                                env={"PATH": f"{directory}:/usr/bin:/bin", "SERVER": f"/dev/fd/{program.fileno()}",
+                                     **environment},
+                                pass_fds=[program.fileno()], preexec_fn=die_with_parent, **NOT_ROOT)
 
 
 def output_of(directory, arguments, **environment):
@@ -123,10 +125,10 @@ def output_of(directory, arguments, **environment):
 
 @pytest.fixture
 def directory(directory):
-    """Its hamok-server and redis-server only print their arguments."""
+    """Its hamok-server and redis-server only print their arguments, unless they are asked for a directive."""
     directory.chmod(0o755)
     for name in ("hamok-server", "redis-server"):
-        (directory / name).write_text(f'#!/bin/bash\nset -- {name} "$@"\nIFS="|"\necho "$*"\n')
+        (directory / name).write_text(f'{STAND_IN}set -- {name} "$@"\nIFS="|"\necho "$*"\n')
         (directory / name).chmod(0o755)
     return directory.resolve()
 
@@ -160,7 +162,7 @@ def test_service_links(directory):
         ("PORT", "tcp://127.0.0.1:1"), ("PORT_1_TCP", "tcp://127.0.0.1:1"), ("PORT_1_TCP_PROTO", "tcp"),
         ("PORT_1_TCP_PORT", "1"), ("PORT_1_TCP_ADDR", "127.0.0.1"), ("SERVICE_HOST", "127.0.0.1"),
         ("SERVICE_PORT", "1"), ("SERVICE_PORT_HTTP", "1"))}
-    (directory / "hamok-server").write_text('#!/bin/sh\necho "$HAMOK_DEFAULTS" "$@"\n')
+    (directory / "hamok-server").write_text(STAND_IN + 'echo "$HAMOK_DEFAULTS" "$@"\n')
     (directory / "port").write_text("6380\n")
     for environment in ({}, {"KUBERNETES_SERVICE_HOST": "k"}, {"REDIS_TLS_ENABLED": "yes"},
                         {"REDIS_TLS_ENABLED": "yes", "REDIS_TLS_PORT_FILE": "port"}):
@@ -194,6 +196,16 @@ def test_warnings(directory):
     (directory / "node").touch()
     expect_warning("REDIS_NODES is ignored", REDIS_NODES="a b c")
     expect_warning(f"the data is in {directory}\nhamok-server", REDIS_DATA_DIR="missing")
+
+
+def test_saved_files(directory):
+    """The server's grammar decides what a file or an argument says."""
+    for text in (b"\xef\xbb\xbfPORT 1", b"hz 1\rport 1\r", b"\t'port' \"\\x31\" \r\n"):
+        (directory / "a.conf").write_bytes(text)
+        expect([("overrides" in output_of(directory, ["a.conf"], REDIS_PORT_NUMBER=port)[0]) for port in "12"],
+               [False, True], text)
+    output, _ = output_of(directory, ["--masterauth", "a --port 1"], REDIS_PORT_NUMBER="2")
+    check("overrides" not in output, output)
 
 
 def test_memory_only_leaves_no_marker(directory):

@@ -2,9 +2,10 @@
  * CONFIG REWRITE, and what was written back reads as the same directives. */
 #include <stdlib.h>
 
+#include "base/config/config_edit.h"
+#include "base/config/hidden_text.h"
 #include "base/config/secret_text.h"
 #include "src/server/config/config_lines.h"
-#include "src/server/config/hidden_text.h"
 
 static void check_hidden_text(struct bytes text) {
     struct hidden_text_file file = hidden_text_begin(text, text.size % 2 == 0);
@@ -20,6 +21,26 @@ static void check_secret(struct bytes text) {
     if (secret_text_parse(&text) != NULL) return;
     CHECK(text.size > 0 && memchr(text.data, '\0', text.size) == NULL);
     if (secret_text_warning(text) == NULL) CHECK(!byte_is_space(text.data[text.size - 1]));
+}
+
+/* An edit is found again, and a normalized text says the same. */
+static void check_edits(struct bytes text) {
+    struct buffer normal = {0}, edited = {0}, value = {0}, again = {0};
+    CHECK(config_check_text(text, &value) == (value.size == 0));
+    value.size = 0;
+    config_normalize(text, &normal);
+    bool has_user = config_lookup(text, "user default", &value);
+    CHECK(has_user == config_lookup(buffer_bytes(&normal), "user default", &again));
+    CHECK(bytes_equal(buffer_bytes(&value), buffer_bytes(&again)));
+    normal.size = value.size = 0;
+    CHECK(has_user == config_replace_password(text, "default", "0", &normal));
+    config_replace(buffer_bytes(&normal), "port", "a b", &edited);
+    CHECK(config_lookup(buffer_bytes(&edited), "port", &value));
+    CHECK(bytes_equal(buffer_bytes(&value), BYTES("a b")));
+    buffer_clear(&normal);
+    buffer_clear(&edited);
+    buffer_clear(&value);
+    buffer_clear(&again);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -87,6 +108,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     bool is_text = config_begin_text(&file, &text);
     check_quoting(text);
     check_hidden_text(text);
+    check_edits(text);
     check_secret(buffer_bytes(&file));
     config_init(&config);
     if (is_text && read_lines(&config, text)) {

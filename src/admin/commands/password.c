@@ -150,7 +150,6 @@ static void keep_only(const struct job *job) {
     }
     save_acl_files(job);
     rewrite_all(target, view, NULL);
-    if (target->setup != NULL) setup_set_password(target->setup, job->user, hash);
 }
 
 static void add(const struct job *job) {
@@ -245,7 +244,9 @@ static int run(const struct invocation *invocation) {
     allow_new_login(&job);
     bool is_final = job.facts.wants_finish || job.facts.is_open;
     (is_final ? keep_only : add)(&job);
+    const char *unchanged = NULL;
     if (job.path != NULL) {
+        if (is_final) unchanged = setup_set_password(job.target.setup, job.user, job.password);
         store(job.path, job.password);
         file_remove(job.pending_path);
         progress("The new password is in %s", job.path);
@@ -258,6 +259,10 @@ static int run(const struct invocation *invocation) {
                  "password %s --finish",
                  job.user, job.user);
     if (job.facts.wants_finish) close_old_connections(&job);
+    if (unchanged != NULL)
+        fail("put the user's line back into that file, and repeat the command",
+             "%s has no line for the user %s, so a file that it names may keep the old password",
+             unchanged, job.user);
     if (job.absent != NULL)
         fail("repeat the command when they are back, to update their files",
              "these nodes will follow only when they catch up:%s", job.absent);

@@ -4,9 +4,9 @@
 #include <ctype.h>
 
 #include "base/config/config_text.h"
+#include "base/config/hidden_text.h"
 #include "base/memory.h"
 #include "base/table.h"
-#include "src/server/config/hidden_text.h"
 #include "src/server/config/log_arguments.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"

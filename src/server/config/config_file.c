@@ -10,8 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/config/config_edit.h"
+#include "base/config/hidden_text.h"
 #include "src/server/config/config_lines.h"
-#include "src/server/config/hidden_text.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 
@@ -184,17 +185,17 @@ static bool read_text(struct config *config, const struct config_validator *vali
 }
 
 /* "--port": its value is the next argument, whatever that looks like. Not so "--port 7001" in one
- * argument, and --save may stand alone. */
+ * argument. --save and the options that are no directives may stand alone. */
 static bool is_bare_name(const char *argument) {
     struct config_words words = {0};
     bool is_bare = config_split(bytes_of_text(argument), &words) && words.count == 1 &&
-                   strcasecmp(argument, "--save") != 0;
+                   strcasecmp(argument, "--save") != 0 &&
+                   config_find(bytes_of_text(argument + 2)) != CONFIG_ROW_COUNT;
     config_words_clear(&words);
     return is_bare;
 }
 
-/* "--port 7001 --save ''" becomes two lines, each word quoted. */
-static void lines_of_arguments(int count, char *const *arguments, struct buffer *lines) {
+void config_lines_of_arguments(int count, char *const *arguments, struct buffer *lines) {
     bool value_is_due = false;
     for (int i = 0; i < count; i++) {
         const char *argument = arguments[i];
@@ -297,7 +298,7 @@ bool config_load(struct config *config, const struct config_validator *validator
                              arguments[0]);
         return false;
     }
-    lines_of_arguments(count, arguments, &startup.arguments);
+    config_lines_of_arguments(count, arguments, &startup.arguments);
     if (from_input && !read_input(config, validator, error)) return false;
     if (!read_arguments(config, validator, error)) return false;
     if (from_input && !check_input_is_unwatched(config, error)) return false;
@@ -355,7 +356,7 @@ static void overwrite(char *text) {
     if (size > 0) text[0] = '*';
 }
 
-/* Splits the arguments into directives as lines_of_arguments() does. */
+/* Splits the arguments into directives as config_lines_of_arguments() does. */
 void config_hide_secrets(int count, char *const *arguments) {
     bool value_is_due = false, is_secret = false;
     for (int i = 0; i < count; i++) {

@@ -22,6 +22,9 @@ bool config_load(struct config *config, const struct config_validator *validator
 void config_reload(struct config *config, const struct config_validator *validator,
                    const char *path, struct buffer *error);
 
+/* "--port 7001 --save ''" becomes two lines, each word quoted. */
+void config_lines_of_arguments(int count, char *const *arguments, struct buffer *lines);
+
 /* Whether the command line or standard input has this directive, which then overrides the file. */
 bool config_is_in_arguments(enum config_id id);
 /* Appends the names and aliases of all such directives, with spaces between them. */

@@ -98,30 +98,6 @@ enum config_line config_read_line(struct config *config, struct bytes line,
     return CONFIG_LINE_TAKEN;
 }
 
-/* In a `user` line, "#" and hexadecimal digits are the hash of a password. */
-static bool is_password_hash(struct bytes text) {
-    size_t end = 1;
-    while (end < text.size && memchr("0123456789abcdef", byte_lower(text.data[end]), 16) != NULL)
-        end++;
-    return end > 1 && (end == text.size || byte_is_space(text.data[end]));
-}
-
-bool config_line_has_comment(struct bytes line) {
-    enum { CANDIDATES_MAX = 16 }; /* each one splits the line again */
-    struct config_words before = {0};
-    bool is_found = false;
-    for (size_t at = 1, tried = 0; at < line.size && tried < CANDIDATES_MAX && !is_found; at++) {
-        if (line.data[at] != '#' || !byte_is_space(line.data[at - 1])) continue;
-        tried++;
-        /* The split fails inside quotes. A value itself may begin with '#'. */
-        if (!config_split(bytes_slice(line, 0, at), &before) || before.count < 2) continue;
-        is_found = config_find(before.at[0]) != CONFIG_USER_ROW ||
-                   !is_password_hash(bytes_slice(line, at, SIZE_MAX));
-    }
-    config_words_clear(&before);
-    return is_found;
-}
-
 /* --- CONFIG REWRITE -----------------------------------------------------------------------------
  */
 

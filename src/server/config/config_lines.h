@@ -17,10 +17,6 @@ enum config_line {
 enum config_line config_read_line(struct config *config, struct bytes line,
                                   struct config_words *words, struct buffer *error);
 
-/* Whether a line seems to have a comment after its value. As in Redis, those words are arguments.
- */
-bool config_line_has_comment(struct bytes line);
-
 /* CONFIG REWRITE: `old` with the lines of changed directives replaced, comments and unknown lines
  * kept, and the other values that somebody has set added at the end. A value from `environment`,
  * which may be NULL, is not added, because the line would override a later change there. */

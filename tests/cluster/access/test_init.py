@@ -96,6 +96,8 @@ def work():
 
 
 def init(work, *arguments, **options):
+    environment = options.setdefault("env", dict(os.environ))
+    environment["PATH"] += f":{os.path.dirname(build.SERVER)}"
     return subprocess.run([INIT, *arguments], cwd=work, text=True, capture_output=True, check=False, umask=0, **options)
 
 

@@ -53,24 +53,3 @@ Test(admin_settings, refuses_only_dangerous_directives) {
     for (size_t i = 0; i < COUNT_OF(allowed); i++)
         cr_expect_null(directive_rule(allowed[i])->refusal, "%s", allowed[i]);
 }
-
-static const struct {
-    void (*edit)(struct bytes, const char *, const char *, struct buffer *);
-    const char *before, *name, *value, *after;
-} edits[] = {
-    {directives_set, "a 1\n\na-b 2\na 3", "a", "4", "\na-b 2\na 4\n"},
-    {directives_set, "", "a", "", "a \"\"\n"},
-    {directives_set, "", "a", "x \"\n\xff", "a \"x \\x22\\x0a\\xff\"\n"},
-    {directives_set_password, "user a on #1 >2 ~*\nuser ab #1\n", "a", "3",
-     "user a on ~* #3\nuser ab #1\n"},
-    {directives_set_password, "port 1\n", "a", "3", "port 1\n"},
-};
-
-Test(admin_settings, edits_a_configuration) {
-    for (size_t i = 0; i < COUNT_OF(edits); i++) {
-        struct buffer out = {0};
-        edits[i].edit(bytes_of_text(edits[i].before), edits[i].name, edits[i].value, &out);
-        cr_expect(text_is(buffer_bytes(&out), edits[i].after), "%.*s", SPAN(out));
-        buffer_clear(&out);
-    }
-}

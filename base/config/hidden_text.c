@@ -1,5 +1,5 @@
 /* hidden_text.c: see hidden_text.h. */
-#include "src/server/config/hidden_text.h"
+#include "base/config/hidden_text.h"
 
 #include "base/printable.h"
 

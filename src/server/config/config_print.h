@@ -1,0 +1,10 @@
+/* config_print.h: reads configuration files for scripts, so that they need no parser.
+ *
+ * The arguments follow the option. These functions return the exit status. */
+#pragma once
+
+/* hamok-server --print-config FILE: checks the file's form, and prints it normalized. */
+int config_print_file(const char *path);
+/* hamok-server --print-directive KEY [FILE...] [--DIRECTIVE VALUE...]: prints the last value. The
+ * status is 1 if there is none, and 2 if a file cannot be read. */
+int config_print_directive(int count, char *const *arguments);

@@ -10,113 +10,208 @@
 #include "src/admin/terminal.h"
 
 /* The other nodes get less time than a seed, whose login may have waited for an election. */
-enum { SEED_TIMEOUT_MS = 1500, OTHER_TIMEOUT_MS = 1200, REFRESH_TIMEOUT_MS = 300 };
-enum { ADDRESSES_MAX = 2048, LEVEL_OLDEST = 24 };
+enum { SEED_TIMEOUT_MS = 1500, OTHER_TIMEOUT_MS = 1200, REFRESH_TIMEOUT_MS = 450 };
+enum { FURTHER_ANSWERS_MS = 1000, ADDRESSES_MAX = 2048, LEVEL_OLDEST = 24 };
 
-/* An answer needs only the first two. */
-enum step { STEP_INFO, STEP_STATUS, STEP_SETTINGS, STEP_CLUSTER_NODES, STEP_DONE };
+/* In the order in which they are sent. A set of steps is a mask of 1 << step. */
+enum step { INFO, STATUS, HEALTH, SETTINGS, KEYSPACE, CLUSTER_NODES, REBALANCE, PROBE, STEP_COUNT };
 
 static const char *const *const requests[] = {
-    [STEP_INFO] =
-        WORDS("INFO", "server", "memory", "persistence", "replication", "cluster", "raft"),
-    [STEP_STATUS] = WORDS("RAFT", "STATUS"),
+    [INFO] = WORDS("INFO", "server", "memory", "persistence", "replication", "cluster", "raft",
+                   "search"),
+    [STATUS] = WORDS("RAFT", "STATUS"),
+    [HEALTH] = WORDS("RAFT", "HEALTH"),
     /* Node settings that should be equal, and the ports for answer_route(). None is a secret.
      * maxmemory is not compared, because a percentage gives each machine its own value. */
-    [STEP_SETTINGS] =
+    [SETTINGS] =
         WORDS("CONFIG", "GET", "client-output-buffer-limit", "maxclients", "maxmemory-clients",
               "min-replicas-to-write", "port-mode", "raft-fsync", "raft-history", "raft-read-mode",
               "replica-serve-stale-data", "save", "sentinel-master-name", "timeout",
               "tls-auth-clients", "cluster-client-port", "standalone-port", "tls-port"),
-    [STEP_CLUSTER_NODES] = WORDS("CLUSTER", "NODES"),
+    [KEYSPACE] = WORDS("INFO", "keyspace"),
+    [CLUSTER_NODES] = WORDS("CLUSTER", "NODES"),
+    [REBALANCE] = WORDS("CLUSTER", "REBALANCE", "STATUS"),
+    [PROBE] = WORDS("PING"),
 };
 
-/* The arrays have the indexes of the view's answers. */
+struct visit {
+    struct connection *connection;
+    unsigned awaited; /* the steps whose replies are outstanding */
+    bool lists_ips;   /* the other addresses of its name have yet to be asked */
+};
+
+/* `visits` has the indexes of the view's answers. */
 struct survey {
     const struct target *target;
     struct view view;
-    struct connection *connections[ADDRESSES_MAX];
-    enum step steps[ADDRESSES_MAX];
-    bool is_refresh, ends_early, has_data_node;
+    struct visit visits[ADDRESSES_MAX];
+    bool is_quick; /* it only chooses a node */
+    bool is_refresh;
+    int64_t deadline_ms; /* 0 for none */
 };
 
-static void ask(struct survey *survey, const struct address *address, int timeout_ms) {
-    size_t count = survey->view.answer_count;
-    for (size_t i = 0; i < count; i++)
-        if (address_equal(&survey->view.answers[i].address, address)) return;
-    if (count == ADDRESSES_MAX) return;
-    struct endpoint endpoint = target_endpoint(survey->target, address);
-    view_add_answer(&survey->view, address)->has_tls = endpoint.tls != NULL;
-    survey->connections[count] = connection_open(&endpoint, timeout_ms);
-    connection_send_words(survey->connections[count], requests[STEP_INFO]);
+static void send_steps(struct visit *visit, unsigned steps) {
+    visit->awaited |= steps;
+    for (enum step step = INFO; step < STEP_COUNT; step++)
+        if ((steps & 1u << step) != 0) connection_send_words(visit->connection, requests[step]);
 }
 
-/* The view's answers may move. */
-static void ask_named_nodes(struct survey *survey, const struct answer *answer) {
+/* The view's answers may move. A quick survey may run as a restricted user, so it sends INFO alone:
+ * each refused command is an entry in the ACL log. */
+static void ask(struct survey *survey, const struct address *address, bool is_seed) {
+    size_t count = survey->view.answer_count;
+    for (size_t i = 0; i < count; i++) {
+        const struct address *asked = &survey->view.answers[i].address;
+        if (address_equal(asked, address) &&
+            (address->ip[0] == '\0' || strcmp(asked->ip, address->ip) == 0))
+            return;
+    }
+    if (count == ADDRESSES_MAX) return;
+    struct endpoint endpoint = target_endpoint(survey->target, address);
+    struct answer *answer = view_add_answer(&survey->view, address);
+    answer->has_tls = endpoint.tls != NULL;
+    answer->is_seed = is_seed;
+    struct visit *visit = &survey->visits[count];
+    visit->connection = connection_open(&endpoint, is_seed ? SEED_TIMEOUT_MS : OTHER_TIMEOUT_MS);
+    visit->lists_ips = is_seed && survey->target->setup == NULL;
+    send_steps(visit, survey->is_quick ? 1u << INFO
+                                       : 1u << INFO | 1u << STATUS | 1u << HEALTH | 1u << SETTINGS);
+}
+
+/* One name may stand for several machines, even of different clusters. */
+static void ask_other_ips(struct survey *survey, struct visit *visit) {
+    size_t count = connection_ip_count(visit->connection);
+    for (size_t i = 1; i < count; i++) {
+        struct address address = connection_ip(visit->connection, i);
+        ask(survey, &address, true);
+    }
+    visit->lists_ips = count == 0;
+}
+
+static void ask_named_nodes(struct survey *survey, size_t index) {
     struct buffer routes = {0};
-    answer_list_routes(answer, &routes);
+    answer_list_routes(&survey->view.answers[index], &routes);
     for (size_t at = 0; at < routes.size; at += sizeof(struct address))
-        ask(survey, (const struct address *)(routes.data + at), OTHER_TIMEOUT_MS);
+        ask(survey, (const struct address *)(routes.data + at), false);
     buffer_clear(&routes);
 }
 
-static void store(struct answer *answer, enum step step, const redisReply *reply) {
-    struct buffer *const buffers[] = {&answer->info, &answer->status, &answer->settings,
-                                      &answer->cluster_nodes};
-    struct buffer *out = buffers[step];
-    out->size = 0;
-    if (reply->type == REDIS_REPLY_STRING) buffer_append(out, reply->str, reply->len);
-    for (size_t i = 0; reply->type == REDIS_REPLY_ARRAY && i < reply->elements; i++) {
-        printable_append(out, bytes_of(reply->element[i]->str, reply->element[i]->len));
+static void append_scalar(struct buffer *out, const redisReply *reply) {
+    if (reply->type == REDIS_REPLY_INTEGER) buffer_append_format(out, "%lld", reply->integer);
+    if (reply->type == REDIS_REPLY_STRING || reply->type == REDIS_REPLY_STATUS)
+        printable_append(out, bytes_of(reply->str, reply->len));
+}
+
+/* As lines "name:value". The elements of a list are separated by tabs. */
+static void append_map(struct buffer *out, const redisReply *map) {
+    for (size_t i = 0; i < map->elements; i++) {
+        const redisReply *item = map->element[i];
+        append_scalar(out, item);
+        for (size_t k = 0; k < item->elements; k++) {
+            if (k > 0) buffer_append_byte(out, '\t');
+            append_scalar(out, item->element[k]);
+        }
         buffer_append_byte(out, i % 2 == 0 ? ':' : '\n');
     }
 }
 
-/* A failure of an optional step, or of the refresh, leaves the answer as it is. */
-static void finish(struct survey *survey, size_t index, enum failure failure, const char *error) {
-    struct answer *answer = &survey->view.answers[index];
-    bool is_needed = survey->steps[index] <= STEP_STATUS;
-    survey->steps[index] = STEP_DONE;
-    if (survey->is_refresh) return;
-    answer->failure = is_needed ? failure : FAILURE_NONE;
-    if (answer->failure != FAILURE_NONE) {
-        snprintf(answer->error, sizeof(answer->error), "%s", error);
-        return;
+static void store(struct answer *answer, enum step step, const redisReply *reply) {
+    struct buffer *const buffers[] = {
+        [INFO] = &answer->info,          [STATUS] = &answer->status,
+        [HEALTH] = &answer->health,      [SETTINGS] = &answer->settings,
+        [KEYSPACE] = &answer->keyspace,  [CLUSTER_NODES] = &answer->cluster_nodes,
+        [REBALANCE] = &answer->rebalance};
+    struct buffer *out = buffers[step];
+    out->size = 0;
+    if (reply->type == REDIS_REPLY_STRING) buffer_append(out, reply->str, reply->len);
+    if (step != HEALTH) append_map(out, reply);
+    for (size_t i = 0; step == HEALTH && i < reply->elements; i++) {
+        append_map(out, reply->element[i]);
+        buffer_append_byte(out, FINDING_END);
     }
-    survey->has_data_node |= answer_number(answer, "raft_serves") == 1;
-    ask_named_nodes(survey, answer);
 }
 
-static void handle(struct survey *survey, size_t index, const redisReply *reply) {
+/* What to ask once INFO has arrived. With several shards, INFO keyspace may wait for the others. */
+static unsigned further_steps(const struct survey *survey, const struct answer *answer) {
+    if (survey->is_quick) return 1u << STATUS | 1u << SETTINGS;
+    if (answer_number(answer, "cluster_shards") <= 1) return 1u << KEYSPACE;
+    bool leads = answer_has(answer, "raft_role", "leader");
+    return 1u << CLUSTER_NODES | (leads ? 1u << REBALANCE : 0);
+}
+
+/* A node that has no users yet holds a login back, but replies -LOADING to other requests. */
+static bool is_loading(const char *error) {
+    return strncmp(error, "LOADING ", 8) == 0;
+}
+
+static void record_failure(struct answer *answer, enum failure failure, const char *error) {
+    answer->failure = is_loading(error) ? FAILURE_STARTING : failure;
+    snprintf(answer->error, sizeof(answer->error), "%s",
+             is_loading(error) ? "it runs, but cannot check a login yet" : error);
+}
+
+/* Only INFO and RAFT STATUS are needed. A quick survey goes on if the user may not run the latter.
+ */
+static void fail_step(struct survey *survey, size_t index, enum step step, enum failure failure,
+                      const char *error) {
+    bool is_excused = survey->is_quick && failure == FAILURE_PERMISSION;
+    if (survey->is_refresh || step > STATUS || (step == STATUS && is_excused)) return;
+    record_failure(&survey->view.answers[index], failure, error);
+    survey->visits[index].awaited = 0;
+}
+
+static void handle(struct survey *survey, size_t index, enum step step, const redisReply *reply) {
     struct answer *answer = &survey->view.answers[index];
-    enum step step = survey->steps[index];
-    if (reply->type != REDIS_REPLY_ERROR) {
-        store(answer, step, reply);
-    } else if (step <= STEP_STATUS) {
-        finish(survey, index, failure_of_error_reply(bytes_of(reply->str, reply->len)), reply->str);
+    struct visit *visit = &survey->visits[index];
+    bool is_error = reply->type == REDIS_REPLY_ERROR;
+    if (step == PROBE) {
+        if (is_error && is_loading(reply->str)) record_failure(answer, FAILURE_REFUSED, reply->str);
         return;
     }
-    enum step last = survey->is_refresh                            ? STEP_STATUS
-                     : answer_number(answer, "cluster_shards") > 1 ? STEP_CLUSTER_NODES
-                                                                   : STEP_SETTINGS;
-    /* CLUSTER NODES may wait for a leader. */
-    if (step == STEP_SETTINGS && step != last) ask_named_nodes(survey, answer);
-    if (answer_field(&survey->view.answers[index], "hamok_version").size == 0)
-        finish(survey, index, FAILURE_FOREIGN, "this is not the client port of a Hamok node");
-    else if (step == last)
-        finish(survey, index, FAILURE_NONE, "");
+    if (is_error)
+        fail_step(survey, index, step, failure_of_error_reply(bytes_of(reply->str, reply->len)),
+                  reply->str);
     else
-        connection_send_words(survey->connections[index], requests[++survey->steps[index]]);
+        store(answer, step, reply);
+    if (survey->is_refresh ||
+        answer->failure != (step <= STATUS ? FAILURE_NOT_ASKED : FAILURE_NONE))
+        return;
+    if (step == INFO && answer_field(answer, "hamok_version").size == 0)
+        fail_step(survey, index, step, FAILURE_FOREIGN,
+                  "this is not the client port of a Hamok node");
+    else if (step == INFO)
+        send_steps(visit, further_steps(survey, answer));
+    if (step == STATUS) answer->failure = FAILURE_NONE;
+    if (step == SETTINGS || step == CLUSTER_NODES) ask_named_nodes(survey, index);
+}
+
+static void end_visit(struct survey *survey, size_t index) {
+    struct answer *answer = &survey->view.answers[index];
+    const struct connection *connection = survey->visits[index].connection;
+    if (answer->failure != FAILURE_NONE || survey->is_refresh) return;
+    if (connection_ip_count(connection) > 1) answer->address = connection_peer(connection);
+    if (survey->is_quick && survey->deadline_ms == 0 && answer_has(answer, "raft_serves", "1"))
+        survey->deadline_ms = connection_now_ms() + FURTHER_ANSWERS_MS;
+    ask_named_nodes(survey, index);
 }
 
 /* Returns whether it waits for more. */
 static bool take_replies(struct survey *survey, size_t index) {
-    struct connection *connection = survey->connections[index];
-    const redisReply *reply;
-    while (survey->steps[index] != STEP_DONE && (reply = connection_take(connection)) != NULL)
-        handle(survey, index, reply);
-    if (survey->steps[index] != STEP_DONE && connection_failure(connection) != FAILURE_NONE)
-        finish(survey, index, connection_failure(connection), connection_error(connection));
-    return survey->steps[index] != STEP_DONE;
+    struct visit *visit = &survey->visits[index];
+    if (visit->lists_ips) ask_other_ips(survey, visit);
+    while (visit->awaited != 0) {
+        enum step step = (enum step)__builtin_ctz(visit->awaited);
+        const redisReply *reply = connection_take(visit->connection);
+        enum failure failure = connection_failure(visit->connection);
+        if (reply == NULL && failure == FAILURE_NONE) return true;
+        visit->awaited &= ~(1u << step);
+        if (reply != NULL)
+            handle(survey, index, step, reply);
+        else
+            fail_step(survey, index, step, failure, connection_error(visit->connection));
+        if (visit->awaited == 0) end_visit(survey, index);
+    }
+    return false;
 }
 
 static void await_answers(struct survey *survey) {
@@ -124,10 +219,22 @@ static void await_answers(struct survey *survey) {
         struct connection *waiting[ADDRESSES_MAX];
         size_t count = 0;
         for (size_t i = 0; i < survey->view.answer_count; i++)
-            if (take_replies(survey, i)) waiting[count++] = survey->connections[i];
-        if (count == 0 || (survey->ends_early && survey->has_data_node)) return;
-        connection_poll(waiting, count, -1);
+            if (take_replies(survey, i)) waiting[count++] = survey->visits[i].connection;
+        int64_t left_ms = survey->deadline_ms - connection_now_ms();
+        if (count == 0 || (survey->deadline_ms != 0 && left_ms <= 0)) return;
+        connection_poll(waiting, count, survey->deadline_ms == 0 ? -1 : (int)left_ms);
     }
+}
+
+/* Tells a node that holds our login back from one that hangs. */
+static void probe(struct survey *survey, size_t index) {
+    struct visit *visit = &survey->visits[index];
+    struct endpoint endpoint =
+        target_endpoint(survey->target, &survey->view.answers[index].address);
+    endpoint.password = NULL;
+    connection_close(visit->connection);
+    visit->connection = connection_open(&endpoint, REFRESH_TIMEOUT_MS);
+    send_steps(visit, 1u << PROBE);
 }
 
 /* If a node has just hung, the first answers are older than the others' knowledge of that. */
@@ -136,27 +243,50 @@ static void refresh(struct survey *survey) {
     for (size_t i = 0; i < view->answer_count; i++)
         survey->is_refresh |= view->answers[i].failure == FAILURE_TIMEOUT;
     for (size_t i = 0; i < view->answer_count && survey->is_refresh; i++) {
-        if (view->answers[i].failure != FAILURE_NONE) continue;
-        survey->steps[i] = STEP_INFO;
-        connection_set_timeout(survey->connections[i], REFRESH_TIMEOUT_MS);
-        connection_send_words(survey->connections[i], requests[STEP_INFO]);
+        struct visit *visit = &survey->visits[i];
+        if (connection_awaited_login(visit->connection)) probe(survey, i);
+        if (view->answers[i].failure != FAILURE_NONE || survey->is_quick) continue;
+        connection_set_timeout(visit->connection, REFRESH_TIMEOUT_MS);
+        send_steps(visit, 1u << INFO | 1u << STATUS | 1u << HEALTH);
     }
     await_answers(survey);
 }
 
-static struct view run(const struct target *target, bool ends_early) {
-    struct survey survey = {.target = target, .ends_early = ends_early};
+static struct view ask_all(const struct target *target, bool is_quick) {
+    struct survey survey = {.target = target, .is_quick = is_quick};
     for (size_t i = 0; i < target->seed_count; i++)
-        ask(&survey, &target->seeds[i], SEED_TIMEOUT_MS);
+        ask(&survey, &target->seeds[i], true);
     await_answers(&survey);
-    if (!ends_early) refresh(&survey);
+    if (survey.deadline_ms == 0) refresh(&survey);
     for (size_t i = 0; i < survey.view.answer_count; i++)
-        connection_close(survey.connections[i]);
+        connection_close(survey.visits[i].connection);
     view_build(&survey.view, time(NULL));
     return survey.view;
 }
 
-struct view survey(const struct target *target) {
+/* The answers are not from one moment, so a shard that has just joined can look like a second
+ * cluster. A real one is still there in the next survey. */
+static struct view run(const struct target *target, bool is_quick) {
+    struct view view = ask_all(target, is_quick);
+    if (!view.is_split) return view;
+    view_clear(&view);
+    return ask_all(target, is_quick);
+}
+
+/* -h chooses between two clusters, unless its name stands for nodes of both. */
+static void refuse_split(const struct target *target, const struct view *view) {
+    for (size_t i = 0; i < view->outsider_count && view->is_split; i++) {
+        const struct node *node = &view->outsiders[i];
+        if (node->standing == STANDING_RIVAL && (!target->is_chosen || node->answer->is_seed))
+            survey_fail(view);
+    }
+}
+
+static void refuse_outsider(const struct target *target, const struct view *view) {
+    if (view->standing != STANDING_MEMBER && !target->is_chosen) survey_fail(view);
+}
+
+struct view survey_for_status(const struct target *target) {
     static struct view view; /* reachable for a leak checker */
     view = run(target, false);
     /* The exit status is 2, because for `hamok status` 1 would mean that the cluster serves. */
@@ -168,17 +298,54 @@ struct view survey(const struct target *target) {
     return view;
 }
 
+struct view survey(const struct target *target) {
+    struct view view = survey_for_status(target);
+    refuse_split(target, &view);
+    refuse_outsider(target, &view);
+    return view;
+}
+
 /* A single node whose files were deleted still serves reads, from the only copy of the data. */
 static bool serves_reads(const struct view *view, const struct node *node) {
     return node->serves || (view->node_count == 1 && text_contains(node->trouble, "were deleted"));
 }
 
-struct address survey_data_node(const struct target *target, bool must_serve) {
-    struct view view = run(target, true);
-    const struct node *node = view_data_node(&view);
-    if (node == NULL || (must_serve && node->answer != NULL && !serves_reads(&view, node)))
-        survey_fail(&view);
-    struct address address = node->answer != NULL ? node->answer->address : node->address;
+/* A node that the user may not survey is taken on trust, except as the leader. */
+static const struct node *choose(const struct target *target, const struct view *view,
+                                 enum survey_choice choice) {
+    const struct node *node = view_data_node(view);
+    for (const struct node *each = view->nodes; each < view->nodes + view->node_count; each++)
+        if (target->is_chosen && each->answer != NULL && each->answer->is_seed && !each->is_witness)
+            node = each;
+    if (choice == SURVEY_LEADER) return view_leader(view, view->home_shard);
+    bool is_refused = choice == SURVEY_SERVING && node != NULL && node->answer != NULL &&
+                      !serves_reads(view, node);
+    return is_refused ? NULL : node;
+}
+
+static struct address route_to(const struct node *node) {
+    return node->answer != NULL ? node->answer->address : node->address;
+}
+
+struct address survey_data_node(const struct target *target, enum survey_choice choice,
+                                struct buffer *others) {
+    if (choice == SURVEY_ANY && target->is_chosen) return target->seeds[0];
+    static struct view view; /* reachable for a leak checker */
+    view = run(target, true);
+    refuse_split(target, &view);
+    struct address address = target->seeds[0];
+    if (choice != SURVEY_ANY || target->seed_count > 1 || view_has_several_seeds(&view)) {
+        refuse_outsider(target, &view);
+        const struct node *node = choose(target, &view, choice);
+        if (node == NULL) survey_fail(&view);
+        address = route_to(node);
+        for (const struct node *each = view.nodes; each < view.nodes + view.node_count; each++) {
+            struct address other = route_to(each);
+            bool is_usable = each->answer != NULL || each->failure == FAILURE_PERMISSION;
+            if (others != NULL && each != node && is_usable && !each->is_witness)
+                buffer_append(others, &other, sizeof(other));
+        }
+    }
     view_clear(&view);
     return address;
 }
@@ -188,6 +355,7 @@ void survey_fail(const struct view *view) {
     verdict = verdict_of(view);
     const struct finding *worst = &verdict.findings[0];
     if (verdict.exit_status == 0)
-        fail("connect to a data node, or run: hamok status", "no suitable node has answered");
+        fail(formatted("connect to a data node, or run: %s", HAMOK("status")),
+             "no suitable node has answered");
     fail(worst->next, "%s: %s", verdict.lead, worst->text);
 }

@@ -15,7 +15,7 @@ from harness.process import Process
 from harness.waits import wait_until
 
 PROGRAM = str(build.DIRECTORY / "src/admin/hamok")
-# The machines of a SetUp. Each address is a host too.
+# The machines of a SetUp. Each address is a host too, and all.example stands for the first three.
 HOSTS = {"a.example": "10.9.0.1", "b.example": "10.9.0.2", "c.example": "10.9.0.3", "d.example": "10.9.0.4",
          "e.example": "fd09::5"}
 
@@ -98,7 +98,8 @@ class Admin:
 @functools.cache
 def enter_network():
     hosts = isolation.enter() / "hosts"
-    hosts.write_text("127.0.0.1 localhost\n" + "".join(f"{address} {host}\n" for host, address in HOSTS.items()))
+    hosts.write_text("127.0.0.1 localhost\n" + "".join(f"{address} {host}\n" for host, address in HOSTS.items())
+                     + "".join(f"10.9.0.{number} all.example\n" for number in (1, 2, 3)))
     subprocess.run(["mount", "--bind", hosts, "/etc/hosts"], check=True)
     for address in HOSTS.values():
         subprocess.run(["ip", "address", "add", address, "dev", "lo", *["nodad"] * (":" in address)], check=True)

@@ -25,7 +25,7 @@ static int run(const struct invocation *invocation) {
         misuse("name the directory for the backups", "DIR is empty");
     target_default_to_localhost(invocation);
     const struct target *target = target_open(invocation);
-    struct address address = survey_data_node(target, true);
+    struct address address = survey_data_node(target, SURVEY_SERVING, NULL);
     if (target->socket != NULL) {
         check_socket(target);
         address = (struct address){.host = "socket"};

@@ -45,8 +45,7 @@ static struct address choose_node(const struct target *target, const char **word
     if (take_option(words, "-s") != NULL || take_option(words, "-u") != NULL)
         misuse("use --socket or --url", "-s and -u would send the password to another server");
     struct address address = target->seeds[0];
-    if (host == NULL && port == NULL)
-        return target->seed_count == 1 ? address : survey_data_node(target, false);
+    if (host == NULL && port == NULL) return survey_data_node(target, SURVEY_ANY, NULL);
     if (target->socket != NULL) {
         if (port != NULL && strcmp(port, "0") == 0) return address; /* from hamok backup */
         misuse("use --setup or --url",

@@ -10,7 +10,7 @@
 static int run(const struct invocation *invocation) {
     target_default_to_localhost(invocation);
     const struct target *target = target_open(invocation);
-    struct view view = survey(target);
+    struct view view = survey_for_status(target);
     if (target->setup != NULL) setup_find_outdated(target->setup, &view);
     struct verdict verdict = verdict_of(&view);
     struct buffer out = {0};

@@ -7,7 +7,10 @@ void answer_clear(struct answer *answer) {
     buffer_clear(&answer->info);
     buffer_clear(&answer->status);
     buffer_clear(&answer->settings);
+    buffer_clear(&answer->health);
+    buffer_clear(&answer->keyspace);
     buffer_clear(&answer->cluster_nodes);
+    buffer_clear(&answer->rebalance);
 }
 
 struct bytes answer_field(const struct answer *answer, const char *name) {
@@ -18,8 +21,14 @@ int64_t answer_number(const struct answer *answer, const char *name) {
     return text_number(answer_field(answer, name));
 }
 
+bool answer_has(const struct answer *answer, const char *name, const char *value) {
+    return text_is(answer_field(answer, name), value);
+}
+
 struct bytes answer_group(const struct answer *answer) {
-    struct bytes id = text_directive(buffer_bytes(&answer->status), "cluster");
+    struct bytes id = answer->status.size == 0
+                          ? answer_field(answer, "master_replid")
+                          : text_directive(buffer_bytes(&answer->status), "cluster");
     for (size_t i = 0; i < id.size; i++)
         if (id.data[i] != '0') return id;
     return BYTES("");
@@ -48,20 +57,24 @@ bool answer_next_cluster_node(struct bytes *lines, struct address *address, stru
     return false;
 }
 
-/* The port under which the other members know this node. */
-static int64_t member_port(const struct answer *answer) {
+static struct bytes own_line(const struct answer *answer) {
     struct bytes info = buffer_bytes(&answer->info), id = answer_field(answer, "raft_node_id"),
                  line;
     while (text_next_numbered(&info, "raft_node", &line))
-        if (bytes_equal(text_part(line, "id"), id)) return text_number(text_part(line, "port"));
-    return -1;
+        if (bytes_equal(text_part(line, "id"), id)) return line;
+    return BYTES("");
+}
+
+struct address answer_own_address(const struct answer *answer) {
+    struct address address;
+    return answer_line_address(own_line(answer), &address) ? address : answer->address;
 }
 
 bool answer_route(const struct answer *answer, struct address *address) {
     uint16_t port = answer->address.port;
     if (port == 0) return false;
     struct bytes settings = buffer_bytes(&answer->settings);
-    int64_t own_port = member_port(answer);
+    int64_t own_port = text_number(text_part(own_line(answer), "port"));
     bool is_tls_port = answer->has_tls && text_number(text_field(settings, "tls-port")) == port;
     /* With both port and tls-port, the members may be listed with the one without TLS. */
     if (is_tls_port && address->port == own_port) address->port = port;
@@ -106,6 +119,8 @@ const char *failure_advice(enum failure failure) {
                         "hamok-init --renew extends its certificates",
         [FAILURE_FOREIGN] = "check which server listens at that address",
         [FAILURE_REFUSED] = "try again. If this lasts, read the node's server log",
+        [FAILURE_STARTING] = "start all nodes, and wait until they have loaded their data. If this "
+                             "lasts, read their server logs",
         [FAILURE_PERMISSION] = "name an administrator with --user",
         [FAILURE_LOGIN] = "check the user, and the password in the set-up directory, "
                           "--password-file or REDISCLI_AUTH. A witness has its own password",

@@ -22,6 +22,7 @@ static const struct {
     [SEVERITY_SOME_KEYS] = {2, "not serving", "Not serving some keys"},
     [SEVERITY_STOPPED] = {2, "not serving", "Not serving"},
     [SEVERITY_UNKNOWN] = {2, "unknown", "Cannot ask the cluster"},
+    [SEVERITY_SPLIT] = {2, "not serving", "Split brain"},
 };
 
 /* `text` follows the node's name, and %s in `next` is that name. */
@@ -372,6 +373,31 @@ static void judge_slots(struct verdict *verdict, const struct view *view) {
                "see \"Recover from a lost shard\" in operate/shards.md in the manual");
 }
 
+/* Appends the names of those that have answered, and returns their number. */
+static int list_nodes(char text[static FINDING_SIZE], const struct node *nodes, size_t count,
+                      enum standing standing) {
+    int listed = 0;
+    for (const struct node *node = nodes; node < nodes + count; node++)
+        if (node->answer != NULL && node->standing == standing)
+            append(text, "%s%s", listed++ > 0 ? ", " : "", node->name);
+    return listed;
+}
+
+static void judge_sides(struct verdict *verdict, const struct view *view) {
+    char own[FINDING_SIZE] = "", others[FINDING_SIZE] = "";
+    list_nodes(own, view->nodes, view->node_count, STANDING_MEMBER);
+    list_nodes(others, view->outsiders, view->outsider_count, STANDING_RIVAL);
+    if (view->is_split)
+        append(add(verdict, SEVERITY_SPLIT, "two clusters serve, one on %s and another on %s", own,
+                   others),
+               "stop the nodes of one of them. To use one meanwhile, choose its node with -h");
+    if (view->standing != STANDING_MEMBER)
+        append(add(verdict, SEVERITY_STOPPED, "the group of %s %s", own,
+                   view->standing == STANDING_REMOVED ? "was removed from its cluster"
+                                                      : "has not joined its cluster"),
+               "name a node of the cluster. To use this group, choose its node with -h");
+}
+
 static void add_healthy(struct verdict *verdict, const struct view *view, int tolerated) {
     char text[FINDING_SIZE] = "";
     if (view->node_count == 1)
@@ -390,6 +416,7 @@ static void add_healthy(struct verdict *verdict, const struct view *view, int to
 struct verdict verdict_of(const struct view *view) {
     struct verdict verdict = {0};
     int tolerated = INT32_MAX;
+    judge_sides(&verdict, view);
     bool is_known = view->shard_count > 1 || view->shards[0].reporter != NULL;
     for (size_t i = 0; i < view->shard_count && is_known; i++) {
         int own = judge_shard(&verdict, view, i);

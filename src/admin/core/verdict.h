@@ -14,6 +14,7 @@ enum severity {
     SEVERITY_SOME_KEYS,
     SEVERITY_STOPPED,
     SEVERITY_UNKNOWN,
+    SEVERITY_SPLIT,
 };
 
 enum { FINDING_SIZE = 1024 };

@@ -12,38 +12,15 @@ enum { LAGGING_MS = 10 * 1000, DAY_SECONDS = 24 * 3600 };
 struct answer *view_add_answer(struct view *view, const struct address *address) {
     view->answers = memory_resize(view->answers, (view->answer_count + 1) * sizeof(struct answer));
     struct answer *answer = &view->answers[view->answer_count++];
-    *answer = (struct answer){.address = *address, .failure = FAILURE_NOT_ASKED};
+    *answer = (struct answer){.address = *address, .is_seed = true, .failure = FAILURE_NOT_ASKED};
     return answer;
 }
 
-static bool has(const struct answer *answer, const char *name, const char *value) {
-    return text_is(answer_field(answer, name), value);
+static struct answers answers_of(const struct view *view) {
+    return (struct answers){view->answers, view->answer_count};
 }
 
 /* --- Choosing answers ------------------------------------------------------------------------- */
-
-static bool is_better(const struct answer *a, const struct answer *b) {
-    static const char *const merits[][2] = {
-        {"raft_participates", "1"}, {"raft_role", "leader"}, {"raft_state", "up"}};
-    if (a->failure != FAILURE_NONE || b == NULL) return a->failure == FAILURE_NONE;
-    for (size_t i = 0; i < COUNT_OF(merits); i++) {
-        bool has_merit = has(a, merits[i][0], merits[i][1]);
-        if (has_merit != has(b, merits[i][0], merits[i][1])) return has_merit;
-    }
-    return answer_number(a, "raft_current_term") > answer_number(b, "raft_current_term");
-}
-
-/* With an empty ID, the best of all answers. */
-static const struct answer *best_answer(const struct view *view, struct bytes shard_id) {
-    const struct answer *best = NULL;
-    for (size_t i = 0; i < view->answer_count; i++) {
-        const struct answer *answer = &view->answers[i];
-        bool is_wanted =
-            shard_id.size == 0 || bytes_equal(answer_field(answer, "cluster_shard_id"), shard_id);
-        if (is_wanted && is_better(answer, best)) best = answer;
-    }
-    return best;
-}
 
 static const struct answer *answer_at(const struct view *view, const struct answer *reporter,
                                       struct address address) {
@@ -51,6 +28,13 @@ static const struct answer *answer_at(const struct view *view, const struct answ
     for (size_t i = 0; i < view->answer_count; i++)
         if (address_equal(&view->answers[i].address, &address)) return &view->answers[i];
     return NULL;
+}
+
+/* `known` may be NULL. */
+static bool is_same_node(const struct answer *known, const struct answer *answer) {
+    struct bytes id = answer_field(answer, "run_id");
+    return known == answer ||
+           (known != NULL && id.size > 0 && bytes_equal(answer_field(known, "run_id"), id));
 }
 
 static bool is_member(const struct answer *answer, const struct answer *reporter, int64_t id) {
@@ -85,14 +69,15 @@ static enum node_state own_state(const struct node *node) {
                   {"halted", NODE_HALTED},          {"damaged", NODE_DAMAGED},
                   {"conflict", NODE_CONFLICT},      {"removed", NODE_REMOVED}};
     const struct answer *answer = node->answer;
-    bool differs = has(answer, "raft_state", "damaged") && text_contains(node->trouble, "differ");
-    if (differs || has(answer, "raft_halt", "diverged")) return NODE_DIVERGED;
+    bool differs =
+        answer_has(answer, "raft_state", "damaged") && text_contains(node->trouble, "differ");
+    if (differs || answer_has(answer, "raft_halt", "diverged")) return NODE_DIVERGED;
     enum node_state disk = disk_state(answer_field(answer, "raft_disk_state"));
-    if (disk != NODE_UP && !has(answer, "raft_state", "damaged")) return disk;
+    if (disk != NODE_UP && !answer_has(answer, "raft_state", "damaged")) return disk;
     for (size_t i = 0; i < COUNT_OF(states); i++)
-        if (has(answer, "raft_state", states[i].name)) return states[i].state;
-    if (!has(answer, "raft_participates", "1")) return NODE_NOT_READY;
-    return has(answer, "rdb_last_bgsave_status", "err") ? NODE_SAVE_FAILED : NODE_UP;
+        if (answer_has(answer, "raft_state", states[i].name)) return states[i].state;
+    if (!answer_has(answer, "raft_participates", "1")) return NODE_NOT_READY;
+    return answer_has(answer, "rdb_last_bgsave_status", "err") ? NODE_SAVE_FAILED : NODE_UP;
 }
 
 static void read_memory(struct node *node) {
@@ -104,16 +89,17 @@ static void read_memory(struct node *node) {
     int64_t uncounted = answer_number(answer, "mem_not_counted_for_evict");
     if (uncounted > 0 && uncounted <= node->memory_bytes) node->memory_bytes -= uncounted;
     node->memory_limit_bytes = limit;
-    if (has(answer, "maxmemory_policy", "noeviction") && node->memory_bytes > limit - limit / 10)
+    if (answer_has(answer, "maxmemory_policy", "noeviction") &&
+        node->memory_bytes > limit - limit / 10)
         node->memory = node->memory_bytes >= limit ? MEMORY_FULL : MEMORY_LOW;
 }
 
 static void read_answer(struct node *node, int64_t unix_seconds) {
     const struct answer *answer = node->answer;
-    node->is_leader = has(answer, "raft_role", "leader");
-    node->is_witness = has(answer, "raft_node_role", "witness");
-    node->is_memory_only = has(answer, "memory_only", "1");
-    node->serves = has(answer, "raft_serves", "1");
+    node->is_leader = answer_has(answer, "raft_role", "leader");
+    node->is_witness = answer_has(answer, "raft_node_role", "witness");
+    node->is_memory_only = answer_has(answer, "memory_only", "1");
+    node->serves = answer_has(answer, "raft_serves", "1");
     node->trouble = text_directive(buffer_bytes(&answer->status), "trouble");
     node->version = answer_field(answer, "hamok_version");
     node->state = own_state(node);
@@ -126,14 +112,10 @@ static void read_answer(struct node *node, int64_t unix_seconds) {
         node->certificate_days = expiry > unix_seconds ? (expiry - unix_seconds) / DAY_SECONDS : 0;
 }
 
-/* Adds a node to the last shard. `answer` may be NULL or a failure. */
-static struct node *add_node(struct view *view, const struct address *address,
-                             const struct answer *answer, int64_t unix_seconds) {
-    view->nodes = memory_resize(view->nodes, (view->node_count + 1) * sizeof(struct node));
-    view->shards[view->shard_count - 1].count++;
-    struct node *node = &view->nodes[view->node_count++];
+/* `answer` may be NULL or a failure. */
+static void init_node(struct node *node, const struct address *address, const struct answer *answer,
+                      int64_t unix_seconds) {
     *node = (struct node){.address = *address,
-                          .shard = view->shard_count - 1,
                           .failure = answer == NULL ? FAILURE_NOT_ASKED : answer->failure,
                           .error = answer == NULL ? "" : answer->error,
                           .is_voter = true,
@@ -141,9 +123,19 @@ static struct node *add_node(struct view *view, const struct address *address,
     node->id = node->level = node->down_seconds = node->lag_entries = node->lag_ms = -1;
     node->memory_bytes = node->memory_limit_bytes = node->disk_free_bytes = -1;
     node->certificate_days = -1;
-    if (node->failure != FAILURE_NONE) return node;
+    if (node->failure != FAILURE_NONE) return;
     node->answer = answer;
     read_answer(node, unix_seconds);
+}
+
+/* Adds a node to the last shard. */
+static struct node *add_node(struct view *view, const struct address *address,
+                             const struct answer *answer, int64_t unix_seconds) {
+    view->nodes = memory_resize(view->nodes, (view->node_count + 1) * sizeof(struct node));
+    view->shards[view->shard_count - 1].count++;
+    struct node *node = &view->nodes[view->node_count++];
+    init_node(node, address, answer, unix_seconds);
+    node->shard = view->shard_count - 1;
     return node;
 }
 
@@ -155,7 +147,7 @@ static void read_link(struct node *node, const struct answer *reporter, struct b
     bool is_silent = silence > answer_number(reporter, "raft_heartbeat_interval_ms") / 500;
     bool is_linked = text_is(text_part(line, "state"), "connected") && !is_silent;
     /* A link stays open to a node that hangs, and only a leader notices its silence. */
-    if (node->failure == FAILURE_TIMEOUT && !has(reporter, "raft_participates", "1"))
+    if (node->failure == FAILURE_TIMEOUT && !answer_has(reporter, "raft_participates", "1"))
         is_linked = false;
     struct bytes disk = text_part(line, "disk");
     node->is_witness = text_is(text_part(line, "node_role"), "witness");
@@ -166,7 +158,7 @@ static void read_link(struct node *node, const struct answer *reporter, struct b
         node->state = NODE_LOADING;
     } else if (node->failure >= FAILURE_REFUSED) {
         node->state = NODE_NOT_READY;
-    } else if (node->failure != FAILURE_NOT_ASKED || has(reporter, "raft_state", "up")) {
+    } else if (node->failure != FAILURE_NOT_ASKED || answer_has(reporter, "raft_state", "up")) {
         node->state = NODE_DOWN;
         node->down_seconds = silence;
     }
@@ -208,10 +200,10 @@ static void add_member(struct view *view, const struct answer *reporter, struct 
     if (node->answer == NULL) read_link(node, reporter, line);
     read_progress(node, reporter, line);
     if (answer_number(reporter, "raft_memory_fullest_node") != id) return;
-    if (has(reporter, "raft_memory_state", "low") && node->memory == MEMORY_OK)
+    if (answer_has(reporter, "raft_memory_state", "low") && node->memory == MEMORY_OK)
         node->memory = MEMORY_LOW;
-    if (has(reporter, "raft_memory_state", "full") ||
-        has(reporter, "raft_memory_state", "exhausted"))
+    if (answer_has(reporter, "raft_memory_state", "full") ||
+        answer_has(reporter, "raft_memory_state", "exhausted"))
         node->memory = MEMORY_FULL;
 }
 
@@ -242,7 +234,7 @@ static void add_group(struct view *view, const struct answer *reporter, struct b
         voters += view->nodes[i].is_voter;
         down += view->nodes[i].is_voter && view->nodes[i].state == NODE_DOWN;
     }
-    shard->serves = has(reporter, "raft_participates", "1") && 2 * down < voters;
+    shard->serves = answer_has(reporter, "raft_participates", "1") && 2 * down < voters;
 }
 
 /* A shard of which no node has answered, as another shard knows it. */
@@ -273,25 +265,93 @@ static uint64_t first_slot(struct bytes line) {
     return (uint64_t)text_number(bytes_slice(ranges, 0, digits));
 }
 
-static void add_shards(struct view *view, const struct answer *home, int64_t unix_seconds) {
+static void add_shards(struct view *view, const struct answer *home, const enum standing *standings,
+                       int64_t unix_seconds) {
     struct bytes info = buffer_bytes(&home->info), own = answer_field(home, "own_shard"), line;
     struct bytes lines[256] = {own};
     size_t count = 1;
-    while (count < COUNT_OF(lines) && text_next_numbered(&info, "shard", &line)) {
+    while (view->standing == STANDING_MEMBER && count < COUNT_OF(lines) &&
+           text_next_numbered(&info, "shard", &line)) {
         size_t at = count++;
         for (; at > 0 && first_slot(lines[at - 1]) > first_slot(line); at--)
             lines[at] = lines[at - 1];
         lines[at] = line;
     }
     for (size_t i = 0; i < count; i++) {
-        const struct answer *reporter =
-            lines[i].data == own.data ? home : best_answer(view, text_part(lines[i], "id"));
-        if (reporter != NULL)
-            add_group(view, reporter, lines[i], unix_seconds);
+        const struct answer *reporter = home;
+        if (lines[i].data == own.data)
+            view->home_shard = view->shard_count;
         else
+            reporter = sides_shard_reporter(answers_of(view), text_part(lines[i], "id"));
+        if (reporter == NULL)
             add_silent_shard(view, home, lines[i]);
+        else if (standings[reporter - view->answers] != STANDING_RIVAL)
+            add_group(view, reporter, lines[i], unix_seconds);
     }
 }
+
+/* Without a list of members, each name is a node. Of a name's addresses, those that answer count.
+ */
+static void add_unlisted(struct view *view, const struct answer *home, int64_t unix_seconds) {
+    add_shard(view, home, BYTES(""));
+    for (size_t i = 0; i < view->answer_count; i++) {
+        const struct answer *answer = &view->answers[i];
+        bool is_repeated = false;
+        for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
+            is_repeated |= address_equal(&node->address, &answer->address) &&
+                           (answer->failure != FAILURE_NONE || is_same_node(node->answer, answer));
+        if (!is_repeated) add_node(view, &answer->address, answer, unix_seconds);
+    }
+}
+
+/* --- Outsiders -------------------------------------------------------------------------------- */
+
+static bool is_listed(const struct node *nodes, size_t count, const struct answer *answer) {
+    for (size_t i = 0; i < count; i++)
+        if (is_same_node(nodes[i].answer, answer)) return true;
+    return false;
+}
+
+/* A witness or a loading node does not say which shard it belongs to. */
+static bool may_be_in_silent_shard(const struct view *view, const struct answer *answer) {
+    for (size_t i = 0; i < view->shard_count; i++)
+        if (view->shards[i].reporter == NULL)
+            return answer_field(answer, "cluster_shard_id").size == 0;
+    return false;
+}
+
+static void add_outsiders(struct view *view, const enum standing *standings, int64_t unix_seconds) {
+    bool serves = false;
+    for (size_t i = 0; i < view->shard_count; i++)
+        serves |= view->shards[i].reporter != NULL && sides_serves_keys(view->shards[i].reporter);
+    for (size_t i = 0; i < view->answer_count; i++) {
+        const struct answer *answer = &view->answers[i];
+        if (standings[i] == STANDING_MEMBER || is_listed(view->nodes, view->node_count, answer) ||
+            is_listed(view->outsiders, view->outsider_count, answer) ||
+            (standings[i] == STANDING_OTHER && may_be_in_silent_shard(view, answer)))
+            continue;
+        view->outsiders =
+            memory_resize(view->outsiders, (view->outsider_count + 1) * sizeof(struct node));
+        struct node *node = &view->outsiders[view->outsider_count++];
+        struct address address = answer_own_address(answer);
+        init_node(node, &address, answer, unix_seconds);
+        node->standing = standings[i];
+        view->is_split |= serves && node->standing == STANDING_RIVAL;
+    }
+}
+
+bool view_has_several_seeds(const struct view *view) {
+    const struct answer *first = NULL;
+    for (size_t i = 0; i < view->answer_count; i++) {
+        const struct answer *answer = &view->answers[i];
+        if (!answer->is_seed || answer->failure != FAILURE_NONE) continue;
+        if (first != NULL && !is_same_node(first, answer)) return true;
+        first = answer;
+    }
+    return false;
+}
+
+/* --- The view --------------------------------------------------------------------------------- */
 
 const struct address *view_address(const struct node *node) {
     bool has_better = node->answer != NULL && node->answer->address.port != 0 &&
@@ -305,22 +365,28 @@ static void name_node(const struct view *view, struct node *node) {
     size_t uses = 0;
     for (size_t i = 0; i < view->node_count; i++)
         uses += strcmp(view_address(&view->nodes[i])->host, address->host) == 0;
+    bool has_port = uses > 1 || (view->outsider_count > 0 && address->port != DEFAULT_PORT);
     snprintf(node->name, sizeof(node->name), "%s",
-             uses > 1 ? address_text(address).text : address->host);
+             has_port ? address_text(address).text : address->host);
 }
 
 void view_build(struct view *view, int64_t unix_seconds) {
     CHECK(view->answer_count > 0);
-    const struct answer *home = best_answer(view, BYTES(""));
+    const struct answer *home = sides_home(answers_of(view));
     if (home != NULL && answer_number(home, "raft_num_nodes") > 0) {
-        add_shards(view, home, unix_seconds);
+        enum standing *standings = memory_allocate(view->answer_count * sizeof(*standings));
+        sides_assign(answers_of(view), home, standings);
+        view->standing = sides_own_standing(home);
+        add_shards(view, home, standings, unix_seconds);
+        add_outsiders(view, standings, unix_seconds);
+        memory_release(standings);
     } else {
-        add_shard(view, home, BYTES(""));
-        for (size_t i = 0; i < view->answer_count; i++)
-            add_node(view, &view->answers[i].address, &view->answers[i], unix_seconds);
+        add_unlisted(view, home, unix_seconds);
     }
     for (size_t i = 0; i < view->node_count; i++)
         name_node(view, &view->nodes[i]);
+    for (size_t i = 0; i < view->outsider_count; i++)
+        name_node(view, &view->outsiders[i]);
 }
 
 void view_clear(struct view *view) {
@@ -329,6 +395,7 @@ void view_clear(struct view *view) {
     memory_release(view->answers);
     memory_release(view->nodes);
     memory_release(view->shards);
+    memory_release(view->outsiders);
     *view = (struct view){0};
 }
 

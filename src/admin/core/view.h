@@ -4,7 +4,7 @@
  * comes from servers, so print it only through base/printable.h. */
 #pragma once
 
-#include "src/admin/core/answer.h"
+#include "src/admin/core/sides.h"
 
 enum { SLOT_COUNT = 16384 };
 
@@ -34,7 +34,7 @@ enum node_state {
 enum node_memory { MEMORY_OK, MEMORY_LOW, MEMORY_FULL };
 
 struct node {
-    char name[sizeof(struct address_text)]; /* the host, with the port if the host repeats */
+    char name[sizeof(struct address_text)]; /* the host, with the port if the host may repeat */
     struct address address;                 /* as the cluster lists it */
     size_t shard;
     int64_t id;
@@ -43,6 +43,7 @@ struct node {
     const struct answer *answer;
     enum failure failure;
     const char *error;
+    enum standing standing; /* STANDING_MEMBER, except for outsiders */
 
     bool is_leader, is_witness, is_voter;
     bool is_memory_only;
@@ -69,16 +70,22 @@ struct shard {
 struct view {
     struct answer *answers;
     struct node *nodes;
-    struct shard *shards; /* in the order of their slots */
-    size_t answer_count, node_count, shard_count;
+    struct shard *shards;   /* in the order of their slots */
+    struct node *outsiders; /* nodes that have answered, but are not members of this cluster */
+    size_t answer_count, node_count, shard_count, outsider_count;
+    size_t home_shard;      /* the one that the target names */
+    enum standing standing; /* of that shard. Unless it is a member, the view has no others */
+    bool is_split;          /* both this cluster and another one serve */
 };
 
-/* The new answer has FAILURE_NOT_ASKED. Earlier answers may move. */
+/* The new answer is a seed, and has FAILURE_NOT_ASKED. Earlier answers may move. */
 struct answer *view_add_answer(struct view *view, const struct address *address);
 /* Derives the shards and nodes from the answers, once. The result has at least one of each. */
 void view_build(struct view *view, int64_t unix_seconds);
 void view_clear(struct view *view);
 
+/* Whether the target's names have led to more than one node. */
+bool view_has_several_seeds(const struct view *view);
 /* The node's address for users. A single node calls itself 127.0.0.1, whichever name they use. */
 const struct address *view_address(const struct node *node);
 /* The shard's leader if it has answered, or NULL. */

@@ -1,10 +1,12 @@
 """hamok status, cli and backup on real nodes."""
 import glob
+import os
+import subprocess
 import time
 
 import pytest
 
-from harness import build, nodes, process, shards
+from harness import build, nodes, process, scope, shards
 from harness.admin import Admin, SetUp
 from harness.checks import check, expect
 from harness.waits import wait_until
@@ -111,3 +113,58 @@ def test_setup(options):
     expect_backup(setup, 1)
     setup.nodes["c.example"].kill()
     await_text(setup, 2, "no quorum, because a.example and c.example are down")
+
+
+def data_directory(machine):
+    return os.path.dirname(machine.command[1]) + "/data"
+
+
+def expect_refusal(admin, text, *commands):
+    for words in commands:
+        done = admin.run(*words)
+        check(done.returncode == 1 and text in done.stderr and "with -h" in done.stderr and not done.stdout, done)
+
+
+@pytest.mark.isolated
+def test_old_cluster_returns_after_a_recovery():
+    setup = SetUp("a.example", "b.example", "c.example", "--client-name", "all.example")
+    a, b, c = setup.nodes.values()
+
+    def through(host, user="admin"):
+        return Admin("--url", f"rediss://{user}@{host}", "--cacert", setup.path + "/ca.crt",
+                     "--password-file", f"{setup.path}/{user}-password")
+    for admin in (through("all.example"), through("all.example", "app"), through("b.example")):
+        expect(admin.run("cli", "SET", "key", "old").stdout, "OK\n", "ordinary use")
+    for machine in (a, b, c):
+        machine.kill()
+    recover = [build.SERVER, "--dir", data_directory(a), "--recover"]
+    index = subprocess.run(recover, capture_output=True, text=True, check=False).stderr.split()[-1]
+    subprocess.run([*recover, "--confirm", index], capture_output=True, check=True)
+    a.start()
+    b.start()
+    wait_until(lambda: setup.run("cli", "SET", "key", "new").stdout == "OK\n", "one old node is no obstacle")
+
+    c.start()
+    await_text(setup, 2, "Split brain: two clusters serve", "b.example, c.example")
+    await_text(through("all.example"), 2, "Split brain")
+    expect_refusal(setup, "two clusters serve", ["backup", "copies"], ["set", "timeout", "7"])
+    for admin in (setup, through("all.example"), through("all.example", "app"), through("b.example")):
+        expect_refusal(admin, "two clusters serve", ["cli", "INCR", "counter"])
+    expect(setup.run("cli", "-h", "a.example", "GET", "key").stdout, "new\n", "-h chooses a side")
+
+
+def test_groups_outside_the_cluster():
+    with shards.Shards(build.SERVER, [1, 1]) as (first, drained):
+        waiting = nodes.Node(build.SERVER, nodes.free_port([]), scope.directory() + "/node",
+                             ["--cluster-enabled", "yes", "--cluster-meet", f"127.0.0.1:{nodes.free_port([])}",
+                              "--cluster-slots", "0-5"])
+        waiting.start()
+        expect(first.do("CLUSTER", "FORGET", drained.node_id()), "+OK", "FORGET")
+        await_text(Admin.of(drained), 2, "removed from")
+        await_text(Admin.of([waiting]), 2, "has not joined")
+        for node, text in ((drained[0], "removed from"), (waiting, "has not joined")):
+            expect_refusal(Admin.of([node]), text, ["backup", "copies"], ["set", "timeout", "7"])
+            expect(Admin.of([node]).run("cli", "PING").stdout, "PONG\n", "cli uses the URL's only node")
+        admin = Admin.of([waiting, drained[0], first[0]])
+        await_text(admin, 0, "Healthy: a single node")
+        expect(admin.run("cli", "CLUSTER", "MYID").stdout.strip(), first.node_id(), "cli uses the cluster")

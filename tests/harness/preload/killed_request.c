@@ -27,7 +27,8 @@ int redisFormatCommandArgv(char **request, int count, const char **words, const 
     bool is_survey =
         is(words[0], sizes[0], "AUTH") || is(words[0], sizes[0], "INFO") ||
         (count > 1 && (is(words[1], sizes[1], "STATUS") || is(words[1], sizes[1], "NODES") ||
-                       is(words[1], sizes[1], "GET")));
+                       is(words[1], sizes[1], "GET") || is(words[1], sizes[1], "HEALTH"))) ||
+        (count > 2 && is(words[2], sizes[2], "STATUS"));
     if (!(is_survey && was_survey) && --remaining == 0)
         raise(getenv("HAMOK_ONLY_STOPPED") == NULL ? SIGKILL : SIGSTOP);
     was_survey = is_survey;

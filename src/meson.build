@@ -1,3 +1,4 @@
+subdir('health')
 subdir('lua')
 subdir('replica')
 subdir('sentinel')

@@ -79,7 +79,7 @@ tls = declare_dependency(link_with: [tls_lib, durable_file_lib], include_directo
 
 libev = meson.get_compiler('c').find_library('ev')
 server_arguments = ['-DHAMOK_VERSION="' + meson.project_version() + '"']
-server_dependencies = [replica, sentinel, startup, bootstrap_plan, config, disk, founding, handshake, tls, libev]
+server_dependencies = [replica, sentinel, health, startup, bootstrap_plan, config, disk, founding, handshake, tls, libev]
 # Sanitizers bring an allocator of their own.
 if get_option('b_sanitize') == 'none' and not get_option('fuzzing')
   server_arguments += '-DHAMOK_JEMALLOC=1'
@@ -198,10 +198,8 @@ server_sources = files(
   'history/history.c',
   'history/retention.c',
   'http/charts.c',
-  'http/health.c',
   'http/http.c',
   'http/info_values.c',
-  'http/member_status.c',
   'http/metrics.c',
   'http/quoted.c',
   'http/routes.c',
@@ -215,9 +213,11 @@ server_sources = files(
   'monitor/command_log.c',
   'monitor/elections.c',
   'monitor/halt_log.c',
+  'monitor/health_report.c',
   'monitor/info.c',
   'monitor/info_fields.c',
   'monitor/login_log.c',
+  'monitor/member_status.c',
   'monitor/observer.c',
   'monitor/placeholder_log.c',
   'monitor/precheck.c',

@@ -5,7 +5,8 @@ import json
 import re
 
 from harness import nodes
-from harness.waits import PATIENCE_SECONDS
+from harness.checks import check
+from harness.waits import PATIENCE_SECONDS, poll
 
 Response = collections.namedtuple("Response", "status headers text")
 NO_RESPONSE = Response(0, {}, "")
@@ -41,6 +42,27 @@ def status(node):
 
 def summary(node):
     return status(node).get("health", {}).get("summary", "")
+
+
+def findings(node):
+    return status(node).get("health", {}).get("findings", [])
+
+
+def codes(node):
+    return [finding["code"] for finding in findings(node)]
+
+
+def await_finding(node, code, severity=None, text=""):
+    """Returns the finding once status.json and the gauge both have it."""
+    def find():
+        for finding in findings(node):
+            if finding["code"] == code and severity in (None, finding["severity"]) and text in finding["text"]:
+                gauge = f'hamok_health_findings{{code="{code}",severity="{finding["severity"]}"}}'
+                return metrics(node).get(gauge, 0) >= 1 and finding
+        return None
+    found = poll(find)
+    check(found, f"the finding {code} {severity or ''} {text} is among {found or findings(node)}")
+    return found
 
 
 def name(node):

@@ -19,16 +19,17 @@ DIRECTIONS = {
     "src/replica": ["src/lua", "storages", "resp", "raft", "base"],
     "src/lua": ["storages", "resp", "base"],
     "src/sentinel": ["resp", "base"],
-    "src/admin/core": ["base"],
-    "src/admin": ["src/admin/core", "base"],
+    "src/health": ["base"],
+    "src/admin/core": ["src/health", "base"],
+    "src/admin": ["src/admin/core", "src/health", "base"],
     "src/library": [],
-    "src": ["src/replica", "src/sentinel", "src/lua", "storages", "resp", "raft", "base"],
+    "src": ["src/replica", "src/sentinel", "src/health", "src/lua", "storages", "resp", "raft", "base"],
     "storages": ["resp", "base"],
     "resp": ["base"],
     "raft": ["base"],
     "base": [],
 }
-PURE = ["base", "resp", "raft", "storages", "src/lua", "src/replica", "src/sentinel", "src/admin/core"]
+PURE = ["base", "resp", "raft", "storages", "src/lua", "src/replica", "src/sentinel", "src/health", "src/admin/core"]
 
 PURE_HEADERS = set(
     """errno.h float.h inttypes.h limits.h math.h stdarg.h stdbool.h stddef.h stdint.h stdio.h

@@ -13,7 +13,7 @@ static const char *const subcommands[] = {
     "acl|log",         "acl|users",    "acl|whoami",     "client|capa",    "client|getname",
     "client|id",       "client|info",  "client|kill",    "client|list",    "client|no-evict",
     "client|no-touch", "client|reply", "client|setinfo", "client|setname", "raft|nodes",
-    "raft|snapshot",   "raft|status",
+    "raft|snapshot",   "raft|status",  "raft|health",
 };
 
 static bool is_listed(const char *name) {

@@ -41,6 +41,7 @@ struct admission {
     struct join joins[JOINS_MAX];
     uint64_t move; /* ticket: this node's own address */
     struct address_probes *visits;
+    uint64_t empty_us[RAFT_NODES_MAX + 1]; /* when an empty node at that member's address asked */
 };
 
 struct admission *admission_create(void) {
@@ -272,6 +273,22 @@ static bool is_being_removed(struct server *server, struct join *join) {
     return join->removed_id != 0;
 }
 
+static void note_empty_member(struct server *server, const struct joining_question *question) {
+    const struct members *members = replica_members(server->replica);
+    for (const struct member *member = members->at; member < members->at + members->count; member++)
+        if (member->port == question->self.port &&
+            strcasecmp(member->host, question->self.host) == 0 &&
+            memcmp(member->uuid, question->self.uuid, MEMBER_UUID_SIZE) != 0)
+            server->admission->empty_us[member->id] = clock_us();
+}
+
+/* A rejected node asks again every second. */
+bool admission_has_lost_volume(const struct server *server, uint32_t id) {
+    enum { SILENCE_US = 3000 * 1000 };
+    uint64_t asked_us = server->admission->empty_us[id];
+    return asked_us != 0 && clock_us() - asked_us < SILENCE_US;
+}
+
 void admission_answer(struct server *server, const struct joining_question *question,
                       struct joining_answer *answer) {
     bool runs = server->replica != NULL && replica_state(server->replica) == REPLICA_RUNNING;
@@ -281,6 +298,7 @@ void admission_answer(struct server *server, const struct joining_question *ques
                          : "it is loading its Raft log or has stopped participating");
         return;
     }
+    note_empty_member(server, question);
     /* Without a secret only this machine is heard, where the node has looked its own name up. */
     if (!server_guards_peers(server) && address_is_beyond(question->self.host)) {
         answer_with(answer, JOINING_REFUSED,

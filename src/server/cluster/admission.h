@@ -29,3 +29,5 @@ void admission_answer(struct server *server, const struct joining_question *ques
 void admission_note_admitted(struct server *server, const char *uuid);
 /* In each event-loop iteration of a running node. */
 void admission_tend(struct server *server);
+/* Whether a node with an empty directory asks to join from this member's address. */
+bool admission_has_lost_volume(const struct server *server, uint32_t id);

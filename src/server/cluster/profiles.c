@@ -20,6 +20,8 @@ struct known_profile {
     struct profile profile;
     uint64_t applied_at_arrival;
     uint64_t packet_us, sent_us;
+    uint64_t mark_index, mark_us; /* what this node had applied then, and the member has not yet */
+    bool is_lagging;
 };
 
 struct profiles {
@@ -278,6 +280,23 @@ uint64_t profiles_applied_at_arrival(const struct server *server, uint32_t id) {
     return server->profiles->of[id].applied_at_arrival;
 }
 
+/* After a silence, the mark is old although the member may have caught up. */
+static void note_lag(struct known_profile *known, uint64_t now_us) {
+    bool is_late = now_us - known->mark_us >= PROFILES_LAGGING_MS * 1000ull;
+    uint64_t applied = known->profile.applied_index;
+    if (applied < known->mark_index) {
+        known->is_lagging |= is_late;
+        return;
+    }
+    known->is_lagging &= is_late && applied < known->applied_at_arrival;
+    known->mark_index = known->applied_at_arrival;
+    known->mark_us = now_us;
+}
+
+bool profiles_is_lagging(const struct server *server, uint32_t id) {
+    return server->profiles->of[id].is_lagging;
+}
+
 bool profiles_receive(struct server *server, uint32_t from, struct bytes packet,
                       enum error *error) {
     if (from > RAFT_NODES_MAX) return false;
@@ -292,6 +311,7 @@ bool profiles_receive(struct server *server, uint32_t from, struct bytes packet,
     if (*error != ERROR_NONE) return true;
     known->is_known = true;
     known->applied_at_arrival = replica_applied_index(server->replica);
+    note_lag(known, server->turn_began_us);
     memcpy(known->uuid, member.uuid, MEMBER_UUID_SIZE);
     return true;
 }

@@ -36,6 +36,10 @@ uint64_t profiles_last_packet_us(const struct server *server, uint32_t id);
  * it. */
 uint64_t profiles_applied_at_arrival(const struct server *server, uint32_t id);
 
+/* Whether another node reports not to have applied what this one applied that long ago. */
+enum { PROFILES_LAGGING_MS = 10 * 1000 };
+bool profiles_is_lagging(const struct server *server, uint32_t id);
+
 /* Call for every packet from a peer. Returns true if it was a profile, and then sets *error. */
 bool profiles_receive(struct server *server, uint32_t from, struct bytes packet, enum error *error);
 /* Call when the link to this peer has come up. */

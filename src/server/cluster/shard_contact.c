@@ -45,9 +45,9 @@ static bool find_usable_address(const struct server *server, const struct shard_
     return is_found;
 }
 
-static enum shard_verdict replace_loopback(struct server *server,
-                                           const struct shard_contact *contact,
-                                           struct buffer *reason) {
+static enum shard_admission replace_loopback(struct server *server,
+                                             const struct shard_contact *contact,
+                                             struct buffer *reason) {
     struct founding_address address;
     if (!shard_contact_is_single_node(server)) {
         buffer_append_format(reason, "has a loopback address in --cluster, which other machines "
@@ -72,8 +72,8 @@ static enum shard_verdict replace_loopback(struct server *server,
     return SHARD_DEFERRED;
 }
 
-enum shard_verdict shard_contact_check(void *context, const struct shard_contact *contact,
-                                       struct founding_address *own, struct buffer *reason) {
+enum shard_admission shard_contact_check(void *context, const struct shard_contact *contact,
+                                         struct founding_address *own, struct buffer *reason) {
     struct server *server = context;
     if (config_is_witness(&server->config)) {
         buffer_append_format(reason, "is a witness: use the address of a data node of its group");

@@ -16,6 +16,6 @@ struct founding_address shard_contact_address_of(const struct server *server,
                                                  const struct member *member);
 
 /* For struct peers_handlers. The context is the server. */
-enum shard_verdict shard_contact_check(void *context, const struct shard_contact *contact,
-                                       struct founding_address *own, struct buffer *reason);
+enum shard_admission shard_contact_check(void *context, const struct shard_contact *contact,
+                                         struct founding_address *own, struct buffer *reason);
 enum error shard_contact_receive(void *context, struct bytes message);

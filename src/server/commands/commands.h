@@ -31,7 +31,7 @@ const struct command_family *raft_skip_family(void);
 const struct command_family *precheck_family(void);
 
 enum { COMMANDS_ID_DEBUG = 776, COMMANDS_ID_RAFT_CRASH = 698 }; /* locked by enable-debug-command */
-enum { COMMANDS_ID_CLUSTER = 790 };
+enum { COMMANDS_ID_CLUSTER = 790, COMMANDS_ID_RAFT_HEALTH = 834 };
 /* Whether RAFT CRASH aborts this process when it is applied. */
 void commands_allow_crash(bool allowed);
 

@@ -1,5 +1,5 @@
-/* raft_commands.c: RAFT STATUS, TRANSFER, BARRIER, SNAPSHOT, VERIFY, HELP; and FAILOVER, Redis's
- * word for a transfer. (The container's own row and RAFT SET stand in
+/* raft_commands.c: RAFT STATUS, HEALTH, TRANSFER, BARRIER, SNAPSHOT, VERIFY, HELP; and FAILOVER,
+ * Redis's word for a transfer. (The container's own row and RAFT SET stand in
  * storages/generic/settings_commands.c.)
  *
  * All of them work on every node: what only the leader can do is brought to it
@@ -11,7 +11,6 @@
 #include "src/replica/restore/restore_command.h"
 #include "src/server/client/appearance.h"
 #include "src/server/cluster/cluster.h"
-#include "src/server/cluster/conflict.h"
 #include "src/server/cluster/membership.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/profiles.h"
@@ -19,7 +18,7 @@
 #include "src/server/commands/commands.h"
 #include "src/server/commands/operation_task.h"
 #include "src/server/monitor/catch_up_log.h"
-#include "src/server/monitor/halt_log.h"
+#include "src/server/monitor/health_report.h"
 #include "src/server/monitor/outage.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/psync/handover.h"
@@ -118,11 +117,7 @@ static void print_digest(const struct page *page, struct buffer *out) {
     buffer_append_format(out, "%016llx", (unsigned long long)replica_digest(page->server->replica));
 }
 static void print_trouble(const struct page *page, struct buffer *out) {
-    const char *trouble = replica_trouble(page->server->replica);
-    buffer_append_format(out, "%s",
-                         trouble == NULL ? cluster_waiting_reason(page->server) : trouble);
-    halt_describe(page->server, out);
-    if (out->size == 0) buffer_append_format(out, "%s", conflict_text(page->server));
+    outage_describe_state(page->server, out);
     if (out->size == 0) outage_describe_witness(page->server, out);
     if (out->size == 0) outage_describe(page->server, out);
     enum error level_error = membership_level_error(page->server);
@@ -336,6 +331,36 @@ static void run_status(struct command_call *call) {
     print_page(&page, &text);
     reply_verbatim(call->reply, "txt", buffer_bytes(&text));
     buffer_clear(&text);
+}
+
+/* --- HEALTH ---------------------------------------------------------------------------------- */
+
+static void reply_finding(struct reply *reply, const struct health_finding *finding) {
+    const char *const texts[][2] = {
+        {"code", finding->code},       {"severity", health_severities[finding->severity].name},
+        {"state", finding->state},     {"text", finding->text},
+        {"advice", finding->advice},   {"manual", finding->manual},
+        {"purpose", finding->purpose},
+    };
+    reply_map(reply, COUNT_OF(texts) + 2);
+    for (size_t i = 0; i < COUNT_OF(texts); i++) {
+        reply_bulk_text(reply, texts[i][0]);
+        reply_bulk_text(reply, texts[i][1]);
+    }
+    reply_bulk_text(reply, "node");
+    reply_integer(reply, finding->node);
+    reply_bulk_text(reply, "command");
+    reply_array(reply, finding->word_count);
+    for (size_t i = 0; i < finding->word_count; i++)
+        reply_bulk_text(reply, finding->words[i]);
+}
+
+static void run_health(struct command_call *call) {
+    struct health_findings findings = health_report(call_server(call), HEALTH_FOR_OPERATOR);
+    reply_array(call->reply, findings.count);
+    for (size_t i = 0; i < findings.count; i++)
+        reply_finding(call->reply, &findings.at[i]);
+    health_findings_clear(&findings);
 }
 
 /* --- TRANSFER ----------------------------------------------------------------------------------
@@ -831,6 +856,8 @@ static void run_help(struct command_call *call) {
         "    Stop appending to the stream <key>.",
         "FEED LIST",
         "    Return the feeds.",
+        "HEALTH",
+        "    Return the problems that this node sees, the worst first, and what to do about them.",
         "LEAVE",
         "    End this node's own membership.",
         "NODES",
@@ -877,6 +904,16 @@ static const struct command raft_commands[] = {
      .tips = "nondeterministic_output",
      .complexity = "O(N) where N is the number of entries that the slowest node lacks",
      .summary = "Return what this node knows of itself and of the other nodes"},
+    {.id = COMMANDS_ID_RAFT_HEALTH,
+     .name = "raft|health",
+     .scope = SCOPE_NODE,
+     .run = run_health,
+     .arity = 2,
+     COMMANDS_RAFT_ROW,
+     .flags = RAFT_FLAGS | COMMAND_LOADING | COMMAND_STALE | COMMAND_IGNORES_PAUSE,
+     .tips = "nondeterministic_output",
+     .complexity = "O(N) where N is the number of entries that the slowest node lacks",
+     .summary = "Return the problems that this node sees, and what to do about them"},
     {.id = 673,
      .name = "raft|transfer",
      .scope = SCOPE_SHARD,

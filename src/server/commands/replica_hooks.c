@@ -4,6 +4,7 @@
 
 #include "src/replica/restore/restore_command.h"
 #include "src/server/acl/logins.h"
+#include "src/server/cluster/cluster.h"
 #include "src/server/cluster/conflict.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/registry.h"
@@ -154,6 +155,14 @@ static bool reads_stale_source(const struct server *server, const struct command
                      (source->phase == SOURCE_STREAMING && !source->is_linked));
 }
 
+/* No client can log in before the node has a cluster, so `hamok status` learns only its state. */
+static const char *early_error(const struct server *server, const struct command *command) {
+    if (command->id != COMMANDS_ID_RAFT_HEALTH || identity_is_founded(&server->identity))
+        return commands_still_loading;
+    return cluster_is_joining(server) ? "LOADING joining: this node has no users yet"
+                                      : "LOADING bootstrapping: this node has no users yet";
+}
+
 struct verdict commands_admit(struct session *session, const struct command *command) {
     const struct server *server = session->server;
     if (UNLIKELY(server->startup->may_hold) && session->owner != NULL) {
@@ -166,7 +175,7 @@ struct verdict commands_admit(struct session *session, const struct command *com
     if (UNLIKELY(!session->authenticated) && (command->flags & COMMAND_NO_AUTH) == 0 &&
         !client_is_in(session->owner))
         return startup_awaits_user(server->startup, BYTES("default"))
-                   ? verdict_refuse(REASON_STARTUP, commands_still_loading)
+                   ? verdict_refuse(REASON_STARTUP, early_error(server, command))
                    : verdict_refuse(REASON_NO_LOGIN, "NOAUTH Authentication required.");
     if (UNLIKELY(session->login_barrier != 0 || session->awaits_user || is_witness)) {
         struct verdict verdict = anonymous_gate_check(session, command);

@@ -12,8 +12,8 @@ static const uint64_t wait_max_us = 2L * 1000 * 1000;
 /* A name without a subcommand includes all subcommands. */
 static const char *const harmless_commands[] = {
     /* Probes and discovery */
-    "ping", "echo", "time", "info", "role", "raft|status", "raft|nodes", "cluster|info",
-    "cluster|myid", "cluster|nodes", "cluster|shards", "cluster|slots",
+    "ping", "echo", "time", "info", "role", "raft|status", "raft|health", "raft|nodes",
+    "cluster|info", "cluster|myid", "cluster|nodes", "cluster|shards", "cluster|slots",
     /* The client's own connection. Each command of a transaction is checked separately. */
     "command", "select", "asking", "readonly", "readwrite", "multi", "exec", "discard", "unwatch",
     "acl|whoami", "client|capa", "client|getname", "client|id", "client|info", "client|no-touch",

@@ -51,6 +51,16 @@ static void add_writes(struct charts *charts, const struct observation *now, uin
     charts->barrier = applies ? replica_barrier_begin(replica) : 0;
 }
 
+static uint32_t point_count(const struct charts *charts) {
+    return charts->added < CHART_POINTS_MAX ? (uint32_t)charts->added : CHART_POINTS_MAX;
+}
+
+/* Of the point that is `age` points older than the newest; 0 if there is no such point. */
+static uint64_t charts_value(const struct charts *charts, enum chart_series series, uint32_t age) {
+    if (age >= point_count(charts)) return 0;
+    return charts->points[(charts->added - 1 - age) % CHART_POINTS_MAX][series];
+}
+
 void charts_add_point(struct charts *charts, const struct observation *now) {
     const struct info_values *info = &now->info;
     uint64_t uptime_ms = (clock_us() - now->server->started_us) / 1000;
@@ -67,15 +77,6 @@ void charts_add_point(struct charts *charts, const struct observation *now) {
     point[CHART_LOG_BYTES] = info_values_number(info, "raft_log_bytes");
     point[CHART_SNAPSHOT_BYTES] = info_values_number(info, "snapshot_bytes");
     point[CHART_APPLIED_INDEX] = replica_applied_index(now->server->replica); /* or scanned */
-}
-
-static uint32_t point_count(const struct charts *charts) {
-    return charts->added < CHART_POINTS_MAX ? (uint32_t)charts->added : CHART_POINTS_MAX;
-}
-
-uint64_t charts_value(const struct charts *charts, enum chart_series series, uint32_t age) {
-    if (age >= point_count(charts)) return 0;
-    return charts->points[(charts->added - 1 - age) % CHART_POINTS_MAX][series];
 }
 
 void charts_write_json(const struct charts *charts, struct buffer *out) {

@@ -34,7 +34,5 @@ struct charts {
 };
 
 void charts_add_point(struct charts *charts, const struct observation *now);
-/* A value of the point that is `age` points older than the newest; 0 if there is no such point. */
-uint64_t charts_value(const struct charts *charts, enum chart_series series, uint32_t age);
 /* A JSON object with an array for each series, oldest point first. */
 void charts_write_json(const struct charts *charts, struct buffer *out);

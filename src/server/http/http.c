@@ -88,9 +88,9 @@ static void observe(struct http *http) {
     if (server_is_cluster_mode(http->server)) shard_view_print_info(http->server, &http->info_text);
     info_values_parse(&now->info, buffer_bytes(&http->info_text));
     member_statuses_gather(http->server, &now->members);
-    struct volume_facts volumes = volumes_facts(http->server->volumes);
-    now->volume = volumes.data;
-    now->has_read_only_config = http->server->config_path.size > 0 && !volumes.is_config_writable;
+    now->volume = volumes_facts(http->server->volumes).data;
+    health_findings_clear(&now->findings);
+    now->findings = health_report(http->server, HEALTH_FOR_ANYONE);
 }
 
 static void publish(struct http *http) {
@@ -101,7 +101,7 @@ static void publish(struct http *http) {
     report->charts = http->charts;
     buffer_reserve(&report->metrics, METRICS_USUAL_BYTES);
     metrics_write(now, &report->metrics);
-    status_json_write(now, &http->charts, &report->status);
+    status_json_write(now, &report->status);
     report_destroy(atomic_exchange(&http->mailbox, report));
 }
 
@@ -179,6 +179,7 @@ void http_close(struct server *server) {
     ev_timer_stop(server->loop, &http->timer);
     report_destroy(atomic_load(&http->mailbox));
     report_destroy(http->current);
+    health_findings_clear(&http->observation.findings);
     info_values_clear(&http->observation.info);
     buffer_clear(&http->info_text);
     memory_release(http);

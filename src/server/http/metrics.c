@@ -246,6 +246,25 @@ static void write_failed_proposals(const struct metric *metric, const struct obs
 
 /* --- other numbers --------------------------------------------------------------------------- */
 
+static void write_findings(const struct metric *metric, const struct observation *now,
+                           struct buffer *out) {
+    const struct health_finding *all = now->findings.at, *end = all + now->findings.count;
+    for (const struct health_finding *finding = all; finding < end; finding++) {
+        uint64_t count = 0;
+        bool is_first = true;
+        for (const struct health_finding *other = all; other < end; other++) {
+            if (other->code != finding->code || other->severity != finding->severity) continue;
+            is_first &= other >= finding;
+            count++;
+        }
+        if (!is_first) continue;
+        struct sample sample = begin_sample(metric, "", out);
+        add_label(&sample, "code", bytes_of_text(finding->code));
+        add_label(&sample, "severity", bytes_of_text(health_severities[finding->severity].name));
+        end_with_integer(&sample, count);
+    }
+}
+
 #define DEFINE_INTEGER(function, expression)                                                       \
     static void function(const struct metric *metric, const struct observation *now,               \
                          struct buffer *out) {                                                     \
@@ -553,6 +572,7 @@ static const struct metric metrics[] = {
     GAUGE("hamok_build_info", "Always 1, with the labels version and commit.", write_build),
     GAUGE("hamok_node_id", "This node's ID, which other nodes use in the label peer.", FIELD("raft_node_id")),
     GAUGE("hamok_state", "Always 1, with INFO's raft_state in the label state.", write_state, .field = "raft_state"),
+    GAUGE("hamok_health_findings", "The findings of RAFT HEALTH, counted by their code and severity.", write_findings),
     GAUGE("hamok_ready", "1 if the checks of /readyz pass.", write_ready, .needs_data = true),
     GAUGE("hamok_participates", "1 if the checks of /member pass.", write_participates),
     GAUGE("hamok_is_witness", "1 if this node is a witness.", FIELD("raft_node_role"), .equals = "witness"),

@@ -5,7 +5,8 @@
 #include "base/duration_buckets.h"
 #include "src/server/cluster/readiness.h"
 #include "src/server/http/info_values.h"
-#include "src/server/http/member_status.h"
+#include "src/server/monitor/health_report.h"
+#include "src/server/monitor/member_status.h"
 #include "src/server/state/volumes.h"
 
 struct observation {
@@ -15,5 +16,5 @@ struct observation {
     struct readiness_report readiness;
     struct volume_space volume;                 /* of the data directory */
     const struct duration_buckets *round_trips; /* indexed by node id */
-    bool has_read_only_config;                  /* false without a file */
+    struct health_findings findings;
 };

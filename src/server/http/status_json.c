@@ -6,31 +6,17 @@
 
 #include "src/replica/search/search.h"
 #include "src/replica/source/source_link.h"
-#include "src/replica/state/free_memory.h"
-#include "src/server/cluster/membership.h"
+#include "src/replica/state/catch_up_status.h"
 #include "src/server/cluster/status.h"
-#include "src/server/http/health.h"
 #include "src/server/http/quoted.h"
 #include "src/server/monitor/elections.h"
 #include "src/server/monitor/observer.h"
-#include "src/server/monitor/outage.h"
-#include "src/server/net/credentials.h"
 #include "src/server/persistence/saver.h"
-#include "src/server/psync/min_replicas.h"
 #include "src/server/psync/psync.h"
 #include "src/server/shards/migration_replies.h"
 #include "src/server/shards/shard_overview.h"
-#include "src/server/state/process_memory.h"
-#include "storages/core/structures/restore_state.h"
 
-enum {
-    LAGGING_SECONDS = 10,
-    DISK_LOW_DIVISOR = 20, /* less than 5 % is free */
-    CERTIFICATE_WARNING_SECONDS = 14 * 24 * 3600,
-    UNCONFIRMED_WARNING_MS = 5000,
-    FAILED_MIGRATION_WARNING_MS = 3600 * 1000,
-    FINISHED_MIGRATIONS_SHOWN = 5,
-};
+enum { FINISHED_MIGRATIONS_SHOWN = 5 };
 
 /* --- JSON ------------------------------------------------------------------------------------ */
 
@@ -60,263 +46,48 @@ static void put_text(struct buffer *out, const char *name, const char *value) {
 
 /* --- health ---------------------------------------------------------------------------------- */
 
-static bool is_lagging(const struct member_status *member, const struct charts *charts) {
-    if (member->has_exact_lag) return member->figures.lag_ms / 1000 >= LAGGING_SECONDS;
-    return member->applied_index != 0 &&
-           member->applied_index < charts_value(charts, CHART_APPLIED_INDEX, LAGGING_SECONDS);
+static void put_step(const struct health_finding *finding, struct buffer *out) {
+    struct buffer command = {0};
+    for (size_t i = 0; i < finding->word_count; i++)
+        buffer_append_format(&command, "%s%s", i == 0 ? "" : " ", finding->words[i]);
+    put_text(out, "advice", finding->advice);
+    put_text(out, "manual", finding->manual);
+    put_raw(out, "command", "");
+    quoted_append(out, buffer_bytes(&command));
+    put_text(out, "command_purpose", finding->purpose);
+    buffer_clear(&command);
 }
 
-/* A follower sees the connection to a dead leader close before its election timeout passes. */
-static bool has_reachable_leader(const struct member_statuses *members) {
-    for (uint32_t i = 0; i < members->count; i++)
-        if (members->at[i].figures.is_leader) return members->at[i].condition != MEMBER_UNREACHABLE;
-    return false;
-}
-
-static void add_member_facts(const struct observation *now, const struct charts *charts,
-                             struct health_facts *facts) {
-    for (uint32_t i = 0; i < now->members.count; i++) {
-        const struct member_status *member = &now->members.at[i];
-        uint32_t bit = 1u << member->figures.member.id;
-        bool votes = member->figures.standing == RAFT_VOTER;
-        facts->names[member->figures.member.id] = member->name;
-        if (!votes) facts->learners |= bit;
-        if (member->figures.is_self) facts->is_learner = !votes;
-        if (member->figures.is_witness) facts->witnesses |= bit;
-        if (member->condition == MEMBER_UNREACHABLE) {
-            facts->unreachable |= bit;
-        } else if (member->condition == MEMBER_STALLED) {
-            facts->stalled |= bit;
-            if (member->figures.disk.lacks_space) facts->full |= bit;
-        } else if (member->condition == MEMBER_NOT_SERVING && facts->has_leader) {
-            facts->not_serving |= bit;
-        } else {
-            facts->voters_available += votes;
-            if (votes && !member->figures.is_witness) facts->data_available |= bit;
-            if (is_lagging(member, charts)) facts->lagging |= bit;
-        }
-    }
-}
-
-static uint32_t held_witnesses(const struct member_statuses *members) {
-    uint32_t data_voters = 0, held = 0;
-    for (uint32_t i = 0; i < members->count; i++) {
-        const struct node_figures *figures = &members->at[i].figures;
-        if (figures->standing == RAFT_VOTER && !figures->is_witness)
-            data_voters |= 1u << figures->member.id;
-    }
-    for (uint32_t i = 0; i < members->count; i++) {
-        const struct node_figures *figures = &members->at[i].figures;
-        if (figures->is_witness && data_voters == 1u << figures->member.replaces)
-            held |= 1u << figures->member.id;
-    }
-    return held;
-}
-
-/* A new node is not among the members that it knows of until it has loaded a snapshot. */
-static void add_catch_up_facts(const struct observation *now, struct health_facts *facts) {
-    const struct server *server = now->server;
-    for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++) {
-        struct catch_up_status status = replica_catch_up_status(server->replica, id);
-        if (status.phase == CATCH_UP_NONE) continue;
-        facts->catching_up |= 1u << id;
-        facts->catch_up.is_stalled |= status.is_stalled;
-        facts->catch_up.falls_behind |= status.falls_behind;
-        facts->catch_up.slows_writes |= status.slows_writes;
-        facts->catch_up.lacks_space |= status.lacks_space;
-        if (id == server->identity.id)
-            facts->is_catching_up =
-                status_leader(server) != 0 || status_interim_leader(server) != 0;
-    }
-    for (uint32_t i = 0; i < now->members.count; i++) {
-        const struct member *member = &now->members.at[i].figures.member;
-        if (facts->catching_up & 1u << member->id)
-            facts->being_replaced |= (facts->unreachable | facts->stalled) & 1u << member->replaces;
-    }
-}
-
-/* Whether there are other data nodes, and all of them have room and a clearly higher limit. */
-static bool is_smallest(const struct member_statuses *members, uint32_t id, uint64_t limit_bytes) {
-    bool has_others = false;
-    for (uint32_t i = 0; i < members->count; i++) {
-        const struct member_status *other = &members->at[i];
-        if (other->figures.member.id == id || other->figures.is_witness) continue;
-        if (other->memory.is_low || other->memory.limit_bytes < limit_bytes + limit_bytes / 8)
-            return false;
-        has_others = true;
-    }
-    return has_others;
-}
-
-static void add_memory_facts(const struct observation *now, struct health_facts *facts) {
-    const struct fullest_member *fullest = replica_fullest_member(now->server->replica);
-    enum memory_condition condition = server_memory_condition(now->server);
-    uint64_t limit_bytes = fullest->process_bytes;
-    if (condition != MEMORY_IS_OK) facts->low_on_memory = fullest->node;
-    if (condition >= MEMORY_IS_FULL) facts->full_memory = fullest->node;
-    /* A witness does not track the fullest member, but it receives the reports. */
-    for (uint32_t i = 0; i < now->members.count && now->readiness.is_witness; i++) {
-        const struct member_status *member = &now->members.at[i];
-        if (!member->memory.is_low || facts->full_memory != 0) continue;
-        facts->low_on_memory = member->figures.member.id;
-        if (member->memory.is_full) facts->full_memory = facts->low_on_memory;
-        limit_bytes = member->memory.limit_bytes;
-    }
-    facts->is_fullest_smallest = is_smallest(&now->members, facts->low_on_memory, limit_bytes);
-}
-
-static enum health_source source_health(const struct source_state *source) {
-    if (!source_is_followed(source)) return HEALTH_SOURCE_NONE;
-    if (source_is_changing_roles(source))
-        return source->error[0] == '\0' ? HEALTH_SOURCE_CUT_OVER : HEALTH_SOURCE_CUT_OVER_STUCK;
-    if (source->phase == SOURCE_LOADING) return HEALTH_SOURCE_LOADING;
-    if (source->is_incomplete) return HEALTH_SOURCE_INCOMPLETE;
-    if (source->phase == SOURCE_STOPPED) return HEALTH_SOURCE_STOPPED;
-    return source_link_is_up(source) ? HEALTH_SOURCE_UP : HEALTH_SOURCE_DOWN;
-}
-
-/* A witness is told the source's phase, but not the state of the link. */
-static enum health_source reported_source_health(const struct source_state *source) {
-    enum health_source health = source_health(source);
-    return health == HEALTH_SOURCE_DOWN ? HEALTH_SOURCE_UNKNOWN_LINK : health;
-}
-
-static void add_witness_facts(const struct server *server, struct health_facts *facts) {
-    facts->interim_leader = status_interim_leader(server);
-    facts->paced_successor = replica_paced_successor(server->replica);
-    facts->is_witness = replica_is_witness(server->replica);
-    if (!facts->is_witness) return;
-    struct witness_status witness = replica_witness_status(server->replica);
-    facts->sees_divergence = witness.disagreement_index != 0;
-    facts->replaces_files = witness.replaces_files;
-    facts->lacks_snapshot_source = outage_lacks_snapshot_source(&witness);
-    facts->source = reported_source_health(replica_followed_source(server->replica));
-    facts->has_other_shards = server_is_cluster_mode(server);          /* it cannot tell */
-    facts->is_out_of_memory = facts->has_unenforced_maxmemory = false; /* maxmemory limits data */
-}
-
-static bool is_shown(const struct shard_state *state, uint32_t index) {
-    return index == SHARD_SELF || shard_state_is_listed(state, (uint8_t)index);
-}
-
-static void count_troubled_shards(const struct shard_state *state, bool is_serving,
-                                  struct health_facts *facts) {
-    bool has_unreported = false;
-    uint32_t count = 0;
-    for (uint32_t index = SHARD_SELF; index < state->record_count; index++) {
-        if (!is_shown(state, index)) continue;
-        struct shard_overview shard = shard_overview_read(state, (uint8_t)index, is_serving);
-        facts->degraded_shards += index != SHARD_SELF && shard.verdict == SHARD_DEGRADED;
-        facts->full_shards += index != SHARD_SELF && shard.verdict == SHARD_FULL;
-        facts->apart_shards += shard.sharing == SHARING_APART;
-        facts->behind_shards += shard.sharing == SHARING_BEHIND;
-        has_unreported |= shard.freshness == FIGURES_NONE;
-        count++;
-    }
-    /* CLUSTER UNIFY is no remedy until every shard has reported. */
-    if (has_unreported || count == 1) facts->apart_shards = 0;
-    facts->has_other_shards = count > 1;
-}
-
-static void add_shard_facts(const struct observation *now, struct health_facts *facts) {
-    const struct server *server = now->server;
-    const struct shard_state *state = storages_shards(replica_storages(server->replica));
-    if (state == NULL) return;
-    struct shard_summary summary;
-    shard_summary_read(state, server->wall_ms, &summary);
-    facts->unreachable_shards = summary.unreachable_shards;
-    facts->unavailable_slots = summary.unavailable_slots;
-    facts->is_forgotten = summary.is_forgotten;
-    facts->has_unconfirmed_slots = summary.unconfirmed_ms >= UNCONFIRMED_WARNING_MS;
-    facts->has_failed_migration =
-        summary.has_last_job_failed &&
-        server->wall_ms < summary.last_failure_ms + FAILED_MIGRATION_WARNING_MS;
-    facts->vacant_slots = (uint32_t)info_values_number(&now->info, "cluster_slots_vacant");
-    facts->is_joining = info_values_number(&now->info, "cluster_joining") != 0;
-    facts->has_claim_problem = info_values_text(&now->info, "cluster_claim_problem").size > 0;
-    facts->has_failed_rebalance =
-        bytes_equal(info_values_text(&now->info, "cluster_rebalance_state"), BYTES("failed"));
-    count_troubled_shards(state, status_is_serving(server), facts);
-}
-
-/* Only the leader evicts, and by its own setting. */
-static bool is_far_above_maxmemory(const struct server *server) {
-    enum { SLACK_BYTES = 4 << 20 };
-    uint64_t max = (uint64_t)config_maxmemory(&server->config);
-    uint64_t used = server_counted_memory(server);
-    return max != 0 && used > max && used - max > max / 4 + SLACK_BYTES;
-}
-
-static enum error last_save_error(const struct server *server) {
-    if (replica_is_witness(server->replica))
-        return replica_snapshot_status(server->replica).last_error;
-    const struct saver_figures *figures = saver_figures(server->saver);
-    return figures->last_error != ERROR_NONE ? figures->last_error : figures->last_save_error;
-}
-
-static enum health_restore restore_health(const struct restore_state *restore) {
-    if (restore->phase == RESTORE_NONE) return HEALTH_RESTORE_NONE;
-    if (restore->phase == RESTORE_PAUSED) return HEALTH_RESTORE_PAUSED;
-    return restore->result == RESTORE_RUNNING ? HEALTH_RESTORE_LOADING : HEALTH_RESTORE_UNFINISHED;
-}
-
-static void put_health(const struct observation *now, const struct charts *charts,
-                       struct buffer *out) {
-    const struct server *server = now->server;
-    struct health_facts facts = {
-        .state = status_state_name(server),
-        .is_stopping = server->stop_phase != STOP_NONE,
-        .has_leader = has_reachable_leader(&now->members),
-        .is_ready = now->readiness.participates,
-        .voters = now->members.voters,
-        .held_witnesses = held_witnesses(&now->members),
-        .outage = replica_outage(server->replica),
-        .lacks_candidate = outage_is_due_to_priority(server),
-        .source = source_health(storages_source(replica_storages(server->replica))),
-        .restore = restore_health(storages_restore_state(replica_storages(server->replica))),
-        .lacks_space = replica_lacks_space(server->replica),
-        .files_are_deleted = replica_files_are_deleted(server->replica),
-        .refuses_writes = server->write_refusal != NULL,
-        .is_memory_only = config_is_memory_only(&server->config),
-        .stops_writes = saver_stops_writes(server),
-        .is_disk_low = now->volume.free_bytes < now->volume.size_bytes / DISK_LOW_DIVISOR,
-        .is_out_of_memory = server->memory_control.refuses,
-        .has_unenforced_maxmemory = is_far_above_maxmemory(server),
-        .exceeds_memory_limit = server->has_chosen_limit && server->uses_legacy_limit,
-        .awaits_indexes = readiness_awaits_indexes(server),
-        .has_disabled_index = info_values_number(&now->info, "search_indexes_disabled") != 0,
-        .has_oversized_index = info_values_number(&now->info, "search_indexes_out_of_memory") != 0,
-        .awaits_edits = server->startup->has_edits,
-        .edit_error = server->startup->edit_error[0] != '\0' ? server->startup->edit_error : NULL,
-        .differing_directive = server->startup->differing_directive,
-        .awaits_removal = server->startup->removal[0] != '\0',
-        .has_skipped_edit = server->startup->skipped_edits > 0,
-        .is_promoted = status_is_promoted(server),
-        .is_fenced = min_replicas_refuses_writes(server),
-        .has_crashed_graphs = replica_search_graphs_crashed(server->replica),
-        .cannot_store_level = membership_level_error(server) != ERROR_NONE,
-        .save_error = last_save_error(server),
-        .has_read_only_config = now->has_read_only_config,
-    };
-    struct credentials_expiry expiry = credentials_expiry(server->credentials);
-    if ((uint64_t)expiry.at_s < server->wall_ms / 1000 + CERTIFICATE_WARNING_SECONDS)
-        facts.expiring_certificate = expiry.directive;
-    facts.is_ca_expiring = expiry.is_ca;
-    add_memory_facts(now, &facts);
-    add_member_facts(now, charts, &facts);
-    add_shard_facts(now, &facts);
-    add_catch_up_facts(now, &facts);
-    add_witness_facts(server, &facts);
-    struct health health = health_assess(&facts);
-    put_raw(out, "health", "{");
-    put_text(out, "level", health.level);
-    put_text(out, "summary", health.summary);
-    put_text(out, "advice", health.advice);
-    put_text(out, "manual", health.manual);
-    put_text(out, "command", health.command);
-    put_text(out, "command_purpose", health.purpose != NULL ? health.purpose : "");
-    put_text(out, "removal", server->startup->removal);
+static void put_finding(const struct health_finding *finding, struct buffer *out) {
+    separate(out);
+    buffer_append_byte(out, '{');
+    put_text(out, "code", finding->code);
+    put_text(out, "severity", health_severities[finding->severity].name);
+    put_number(out, "node", finding->node);
+    put_text(out, "text", finding->text);
+    put_step(finding, out);
     buffer_append_byte(out, '}');
+}
+
+static void put_health(const struct observation *now, struct buffer *out) {
+    static const char *const levels[] = {[HEALTH_LEVEL_OK] = "ok",
+                                         [HEALTH_LEVEL_STARTING] = "starting",
+                                         [HEALTH_LEVEL_WARNING] = "warning",
+                                         [HEALTH_LEVEL_CRITICAL] = "critical"};
+    const struct health_finding *worst = &now->findings.at[0];
+    struct buffer summary = {0};
+    buffer_append_format(&summary, "%s: %s.", health_severities[worst->severity].lead, worst->text);
+    put_raw(out, "health", "{");
+    put_text(out, "level", levels[worst->level]);
+    put_raw(out, "summary", "");
+    quoted_append(out, buffer_bytes(&summary));
+    put_step(worst, out);
+    put_text(out, "removal", now->server->startup->removal);
+    put_raw(out, "findings", "[");
+    for (size_t i = 0; i < now->findings.count; i++)
+        put_finding(&now->findings.at[i], out);
+    buffer_append_bytes(out, BYTES("]}"));
+    buffer_clear(&summary);
 }
 
 /* --- this node, the members, the elections --------------------------------------------------- */
@@ -438,14 +209,13 @@ static void put_memory(struct member_usage memory, struct buffer *out) {
 }
 
 /* What this node does not know is left out. */
-static void put_member(const struct member_status *member, const struct charts *charts,
-                       struct buffer *out) {
+static void put_member(const struct member_status *member, struct buffer *out) {
     static const char *const conditions[] = {[MEMBER_UP] = "up",
                                              [MEMBER_NOT_SERVING] = "not-serving",
                                              [MEMBER_STALLED] = "failed",
                                              [MEMBER_UNREACHABLE] = "unreachable"};
     const struct node_figures *figures = &member->figures;
-    bool lags = member->condition == MEMBER_UP && is_lagging(member, charts);
+    bool lags = member->condition == MEMBER_UP && member->is_lagging;
     separate(out);
     buffer_append_byte(out, '{');
     put_number(out, "id", figures->member.id);
@@ -654,7 +424,8 @@ static void put_shards(const struct observation *now, struct buffer *out) {
     put_cluster(&now->info, out);
     put_raw(out, "shards", "[");
     for (uint32_t index = SHARD_SELF; index < state->record_count; index++)
-        if (is_shown(state, index)) put_shard(now, state, (uint8_t)index, out);
+        if (index == SHARD_SELF || shard_state_is_listed(state, (uint8_t)index))
+            put_shard(now, state, (uint8_t)index, out);
     buffer_append_byte(out, ']');
     put_raw(out, "migrations", "[");
     for (uint32_t i = state->job_count, finished = 0; i > 0; i--) {
@@ -665,9 +436,8 @@ static void put_shards(const struct observation *now, struct buffer *out) {
     buffer_append_byte(out, ']');
 }
 
-void status_json_write(const struct observation *now, const struct charts *charts,
-                       struct buffer *out) {
-    put_health(now, charts, out);
+void status_json_write(const struct observation *now, struct buffer *out) {
+    put_health(now, out);
     put_node(now, out);
     put_witness(now->server, out);
     put_source(now->server->replica, out);
@@ -676,7 +446,7 @@ void status_json_write(const struct observation *now, const struct charts *chart
     put_catch_ups(now->server, out);
     put_raw(out, "members", "[");
     for (uint32_t i = 0; i < now->members.count; i++)
-        put_member(&now->members.at[i], charts, out);
+        put_member(&now->members.at[i], out);
     buffer_append_byte(out, ']');
     put_slow_commands(now->server->observer, out);
     const struct elections *elections = now->server->elections;

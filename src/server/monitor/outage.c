@@ -3,8 +3,11 @@
 
 #include "src/replica/state/availability.h"
 #include "src/replica/state/mend.h"
+#include "src/server/cluster/cluster.h"
+#include "src/server/cluster/conflict.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/status.h"
+#include "src/server/monitor/halt_log.h"
 
 /* A witness finds a source by the data nodes' reports, which may lag behind its own log. */
 enum { SOURCELESS_LIMIT_US = 3 * 1000 * 1000 };
@@ -108,6 +111,13 @@ void outage_describe(const struct server *server, struct buffer *out) {
         buffer_append_format(out, "No entry has been committed for %llu ms",
                              (unsigned long long)replica_uncommitted_us(replica) / 1000);
     }
+}
+
+void outage_describe_state(const struct server *server, struct buffer *out) {
+    const char *trouble = replica_trouble(server->replica);
+    buffer_append_format(out, "%s", trouble == NULL ? cluster_waiting_reason(server) : trouble);
+    halt_describe(server, out);
+    if (out->size == 0) buffer_append_format(out, "%s", conflict_text(server));
 }
 
 bool outage_lacks_snapshot_source(const struct witness_status *witness) {

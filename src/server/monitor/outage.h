@@ -6,6 +6,9 @@
 /* Appends one line without a line feed, or nothing if the node has a leader and no outage. */
 void outage_describe(const struct server *server, struct buffer *out);
 
+/* Writes into an empty buffer why the state is not "up", if more is known than its name. */
+void outage_describe_state(const struct server *server, struct buffer *out);
+
 /* Whether a quorum works but elects no leader, and this node would campaign with raft-priority 1.
  */
 bool outage_is_due_to_priority(const struct server *server);

@@ -13,6 +13,7 @@
 
 #include "src/replica/state/mend.h"
 #include "src/server/net/socket_owner.h"
+#include "src/server/os/clock.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers_internal.h"
 
@@ -104,6 +105,8 @@ const char *describe_other_host(const struct link *link, const char *host,
 
 static const char other_secret[] = "has a different raft-secret: set the same one on all nodes";
 static const char came_too_early[] = "came before this node has founded its cluster";
+static const char other_cluster[] =
+    "belongs to another cluster: check addresses and data directories";
 static const char no_member[] = "is not a member of this cluster";
 
 /* Why the member with this id cannot be talked to; NULL if it can. */
@@ -163,9 +166,7 @@ static const char *hello_problem(const struct link *link, const struct hello *he
     if (hello->purpose == LINK_FOUNDING || hello->purpose == LINK_JOIN) return NULL;
     if (hello->purpose != LINK_CONTROL && hello->purpose != LINK_BULK)
         return "requested an unknown type of connection";
-    if (memcmp(hello->cluster, identity->cluster, IDENTITY_ID_SIZE) != 0) {
-        return "belongs to another cluster: check addresses and data directories";
-    }
+    if (memcmp(hello->cluster, identity->cluster, IDENTITY_ID_SIZE) != 0) return other_cluster;
     return member_problem(peers, hello, expected_id);
 }
 
@@ -185,6 +186,7 @@ static bool has_hung_up(const struct link *link, const char *problem) {
 }
 
 static void refuse(struct link *link, const char *problem) {
+    if (problem == other_cluster) link->peers->other_cluster_us = clock_us();
     if (problem != came_too_early && !has_hung_up(link, problem))
         complain_of_accepted(link, problem);
     send_and_close(link, FRAME_REFUSAL, problem);
@@ -318,12 +320,21 @@ bool take_refusal(struct link *link, struct bytes body) {
     look_at_removal(link, body);
     if (bytes_equal(body, bytes_of_text(came_too_early))) {
         if (link->purpose == LINK_SHARD) note_problem(link, "has not bootstrapped its cluster yet");
+        peer_of(link)->status.fault = PEER_FAULT_NONE;
     } else {
         struct buffer text = {0};
         handshake_describe_refusal(body, &text);
         complain_of(link, text.data);
         buffer_clear(&text);
+        if (bytes_equal(body, bytes_of_text(other_cluster)))
+            peer_of(link)->status.fault = PEER_FAULT_FOREIGN;
     }
     link_close(link);
     return false;
+}
+
+/* Members dial an unreachable peer every second. */
+bool peers_hear_other_cluster(const struct peers *peers) {
+    enum { SILENCE_US = 3000 * 1000 };
+    return peers->other_cluster_us != 0 && clock_us() - peers->other_cluster_us < SILENCE_US;
 }

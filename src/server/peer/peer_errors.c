@@ -31,6 +31,7 @@ void note_problem(struct link *link, const char *format, ...) {
     va_start(arguments, format);
     vsnprintf(peer->problem, sizeof(peer->problem), format, arguments);
     va_end(arguments);
+    peer->status.fault = PEER_FAULT_NONE;
     if (link->destination != NULL) link->destination->is_refused = false;
 }
 
@@ -44,6 +45,7 @@ void complain_of(struct link *link, const char *problem) {
     }
     snprintf(text, sizeof(text), "%s:%u %s", peer->status.host, peer->status.port, problem);
     peer->status.refusals++;
+    peer->status.fault = PEER_FAULT_REFUSED;
     complain(link->peers, &peer->complaint, text);
 }
 
@@ -65,9 +67,11 @@ void complain_of_handshake(struct link *link, const char *failure) {
     buffer_append_format(&text, "failed the TLS handshake: %s; ", failure);
     tls_describe_names(link->stream.tls, host, &text);
     buffer_append_byte(&text, '\0');
-    if (link->accepted)
+    if (link->accepted) {
         complain_of_accepted(link, text.data);
-    else
+    } else {
         complain_of(link, text.data);
+        peer_of(link)->status.fault = PEER_FAULT_TLS;
+    }
     buffer_clear(&text);
 }

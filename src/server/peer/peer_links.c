@@ -100,6 +100,7 @@ void link_ready(struct link *link) {
         peer->status.connects++;
         peer->status.protocol = link->protocol;
         peer->problem[0] = '\0';
+        peer->status.fault = PEER_FAULT_NONE;
         if (link_is_watched(link))
             watchdog_open_line(peers->config.watchdog, link->position + 1, &link->stream);
     } else if (is_guest(link)) {

@@ -37,14 +37,14 @@ static struct link *link_of(struct destination *destination) {
 /* --- the handshake ---------------------------------------------------------------------------- */
 
 /* `reason` gets a zero at its end. */
-static enum shard_verdict check_contact(const struct link *link,
-                                        const struct founding_address *dialled,
-                                        struct founding_address *address, struct buffer *reason) {
+static enum shard_admission check_contact(const struct link *link,
+                                          const struct founding_address *dialled,
+                                          struct founding_address *address, struct buffer *reason) {
     const struct peers_handlers *handlers = &link->peers->handlers;
     struct shard_contact contact = {.is_remote = !address_is_same_machine(link->stream.fd),
                                     .other_ip = link->address,
                                     .dialled = dialled};
-    enum shard_verdict verdict =
+    enum shard_admission verdict =
         handlers->shard_contact(handlers->context, &contact, address, reason);
     buffer_append_byte(reason, '\0');
     return verdict;
@@ -65,7 +65,7 @@ static void send_introduction(struct link *link, const struct founding_address *
 bool shard_link_introduce(struct link *link) {
     struct founding_address address;
     struct buffer reason = {0};
-    enum shard_verdict verdict = check_contact(link, NULL, &address, &reason);
+    enum shard_admission verdict = check_contact(link, NULL, &address, &reason);
     if (verdict == SHARD_ADMITTED) {
         send_introduction(link, &address);
     } else {
@@ -93,9 +93,9 @@ static void make_room_for_accepted(struct peers *peers) {
     if (count >= SHARD_CONNECTIONS_MAX) link_close(oldest);
 }
 
-static enum shard_verdict check_introduction(struct link *link,
-                                             const struct joining_question *introduction,
-                                             struct buffer *reason) {
+static enum shard_admission check_introduction(struct link *link,
+                                               const struct joining_question *introduction,
+                                               struct buffer *reason) {
     if (!is_at_host(link, introduction->self.host)) {
         char text[FOUNDING_TEXT_SIZE];
         complain_of_accepted(link, describe_other_host(link, introduction->self.host, text));
@@ -115,7 +115,7 @@ static void take_introduction(struct link *link, struct bytes body) {
         return;
     }
     struct buffer reason = {0};
-    enum shard_verdict verdict = check_introduction(link, &introduction, &reason);
+    enum shard_admission verdict = check_introduction(link, &introduction, &reason);
     if (verdict == SHARD_ADMITTED) {
         make_room_for_accepted(link->peers);
         link->used_us = clock_us();

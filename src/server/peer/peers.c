@@ -344,6 +344,7 @@ bool peers_status(const struct peers *peers, uint32_t peer, struct peer_status *
     if (peer == 0 || peer > RAFT_NODES_MAX || !peers->peer[peer - 1].used) return false;
     const struct peer *known = &peers->peer[peer - 1];
     *status = known->status;
+    status->problem = known->problem;
     status->queued_bytes = known->control.out.bytes + known->bulk.out.bytes;
     status->is_encrypted =
         status->connected && known->control.stream.tls != NULL && known->bulk.stream.tls != NULL;

@@ -43,7 +43,7 @@ struct shard_contact {
     const struct founding_address *dialled; /* the other node's name for this one; NULL: outgoing */
 };
 
-enum shard_verdict {
+enum shard_admission {
     SHARD_ADMITTED,
     SHARD_DEFERRED, /* the cause may pass without an operator */
     SHARD_REFUSED,
@@ -80,8 +80,8 @@ struct peers_handlers {
     void (*refused)(void *context, const char *text);
     /* Whether the connection may be used. If so, sets *own to the address of this node. Otherwise
      * appends the reason, as a phrase whose subject is this node. */
-    enum shard_verdict (*shard_contact)(void *context, const struct shard_contact *contact,
-                                        struct founding_address *own, struct buffer *reason);
+    enum shard_admission (*shard_contact)(void *context, const struct shard_contact *contact,
+                                          struct founding_address *own, struct buffer *reason);
     /* The bytes are lent for the call. An error is logged. */
     enum error (*shard_message)(void *context, struct bytes message);
     /* One line for the log. */
@@ -132,10 +132,15 @@ void peers_discard_large_queues(struct peers *peers);
 
 void peers_set_patience(struct peers *peers, uint32_t patience_ms);
 
+/* Why the last attempt to connect has failed, although a node has answered. */
+enum peer_fault { PEER_FAULT_NONE, PEER_FAULT_TLS, PEER_FAULT_REFUSED, PEER_FAULT_FOREIGN };
+
 struct peer_status {
-    uint32_t protocol; /* version spoken on what this node dialled; 0: never yet */
-    bool connected;    /* both outgoing connections are up */
-    bool is_encrypted; /* and so */
+    enum peer_fault fault;
+    const char *problem; /* lent; follows the peer's name in a sentence */
+    uint32_t protocol;   /* version spoken on what this node dialled; 0: never yet */
+    bool connected;      /* both outgoing connections are up */
+    bool is_encrypted;   /* and so */
     uint64_t connects, connect_errors, refusals, bytes_in, bytes_out;
     uint64_t connected_ms; /* wall time at which `connected` last became true */
     uint64_t queued_bytes; /* not yet written to the outgoing connections */
@@ -143,6 +148,9 @@ struct peer_status {
     uint16_t port;
 };
 bool peers_status(const struct peers *peers, uint32_t peer, struct peer_status *status);
+/* Whether a node of another cluster has dialled this one as its member in the last seconds. That
+ * node has not proved who it is. */
+bool peers_hear_other_cluster(const struct peers *peers);
 /* The IP address at which this node has last reached the member, or "". */
 const char *peers_ip_address(const struct peers *peers, uint32_t peer);
 

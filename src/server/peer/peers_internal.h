@@ -95,6 +95,7 @@ struct peers {
     struct link *gone; /* accepted and closed: freed when nobody can be inside of them */
     ev_timer look;     /* once a second */
     struct complaint refused, incompatible, not_accepted, not_read, silent;
+    uint64_t other_cluster_us; /* when a node of another cluster last dialled; 0: never */
     uint32_t unproved;
     struct peer_port *port;
     struct tls_worker *worker; /* NULL: no link was encrypted yet */

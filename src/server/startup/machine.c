@@ -312,8 +312,8 @@ bool startup_is_idle(const struct startup *startup, const struct storages *stora
 
 /* Health probes, and the commands with which an operator inspects or stops a node. */
 static bool is_diagnostic(const struct command *command) {
-    static const char *const names[] = {"ping", "info",        "role",      "shutdown",
-                                        "quit", "raft|status", "raft|nodes"};
+    static const char *const names[] = {"ping", "info",        "role",        "shutdown",
+                                        "quit", "raft|status", "raft|health", "raft|nodes"};
     for (size_t i = 0; i < COUNT_OF(names); i++)
         if (strcmp(command->name, names[i]) == 0) return true;
     return false;

@@ -202,7 +202,7 @@ def test_no_quorum():
     client = Connection(first)
     client.ask("AUTH pw")
     await_fact(lambda: client.ask("PING") == "+PONG", "PING")
-    for line in ("INFO", "ROLE", "RAFT STATUS", "RAFT NODES", "CLIENT LIST", "CONFIG GET port"):
+    for line in ("INFO", "ROLE", "RAFT STATUS", "RAFT HEALTH", "RAFT NODES", "CLIENT LIST", "CONFIG GET port"):
         check(not str(client.ask(line)).startswith("-"), f"{line} without a quorum")
     client.send("SHUTDOWN", "NOSAVE", "NOW")
     check(client.ends(), "SHUTDOWN without a quorum")

@@ -22,7 +22,7 @@ ARGUMENTS = ["--raft-secret", SECRET, "--admin-socket", "yes", "--enable-debug-c
              "--raft-unsealed-timeout", "2000", *slow_link.ARGUMENTS]
 REFUSALS = ("-LOADING", "-CLUSTERDOWN", "-NOAUTH", "-ERR nodes write this", "-ERR this node is a witness")
 ALLOWED = set("""auth hello quit reset ping echo time info role raft|status raft|nodes cluster|info cluster|myid
-    cluster|nodes cluster|shards cluster|slots command select asking readonly readwrite multi exec discard unwatch
+    raft|health cluster|nodes cluster|shards cluster|slots command select asking readonly readwrite multi exec discard unwatch
     acl|whoami client|capa client|getname client|id client|info client|no-touch client|reply client|setinfo
     client|setname""".split())
 

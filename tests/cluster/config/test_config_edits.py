@@ -154,10 +154,10 @@ def test_unchanged_line_undoes_nothing():
         expect(setting(node, "lfu-log-factor"), "10", "a new line with the default value is an edit")
         for what in ("maxmemory-samples 6", "user directives"):
             await_fact(lambda what=what: f"# Without effect: {what} (" in log(node), f"a warning about {what}")
-        await_fact(lambda: "in the directive maxmemory-samples" in web.summary(node), "the status page warns")
+        web.await_finding(node, "config-differs", "note", text="maxmemory-samples")
         do(node, "CONFIG SET maxmemory-samples 6")
         do(node, "ACL SETUSER a resetpass >1 allchannels")
-        await_fact(lambda: "configuration differs" not in web.summary(node), "until they agree")
+        await_fact(lambda: "config-differs" not in web.codes(node), "until they agree")
 
 
 def test_unsafe_edit_stops_the_start():
@@ -446,7 +446,7 @@ def test_outdated_edit_is_skipped():
         text = edit(late, "user a on >1", "maxmemory-samples 6", "lfu-log-factor 2")
         expect((text.count(OUTDATED), text.count(APPLIED)), (2, 1), "the outcomes")
         expect((setting(second), logins(second, "a 1")), ("7", []), "the newer edits stay")
-        await_fact(lambda: "configuration differs" in web.summary(late), "the status page warns")
+        web.await_finding(late, "config-differs")
         await_fact(lambda: positions(second)[1] == positions(late)[1], "a running node has seen them")
         edit(second, "maxmemory-samples 8")
         expect(setting(first), "8", "so its edit is newer")
@@ -532,7 +532,7 @@ def test_removal_needs_all_data_members():
             await_pending(first, what, second, third)
             await_pending(third, what, second, third)
             check(f"To apply it now, run {command}\n" in log(first), f"the command for {what}")
-        await_fact(lambda: "removed from only some" in web.summary(second), "the status page warns")
+        web.await_finding(second, "removal-pending", "degraded")
         named = web.status(second)["health"]["removal"]
         check(address(second) in named and address(third) in named and address(first) not in named, named)
         edit(second, 'requirepass ""')
@@ -876,6 +876,6 @@ def test_skipped_and_pending_edits_are_reported():
             edit(node, "requirepass p")
         run_all(first, "CONFIG SET requirepass q")
         edit(first)
-        await_fact(lambda: "has skipped an edit" in web.summary(first), "the status page warns")
+        web.await_finding(first, "edit-skipped", "degraded")
         restart(first)
         await_counts(first, 0, 0)

@@ -365,10 +365,10 @@ def test_maxmemory_on_a_follower_only():
         start(follower, "--maxmemory", "10mb")
         for number in range(30):
             expect(ask(follower, f"SETRANGE key{number} 1000000 x"), 1000001, "the leader has no limit")
-        await_fact(lambda: "far above its maxmemory" in web.summary(follower), "the status page warns")
+        web.await_finding(follower, "maxmemory-unenforced", "degraded")
         expect(ask(follower, "DBSIZE"), 30, "a follower's line evicts nothing")
         expect(ask(follower, "CONFIG SET maxmemory 10mb"), "+OK", "the limit")
-        await_fact(lambda: ask(follower, "DBSIZE") < 10 and "maxmemory" not in web.summary(follower), "the remedy")
+        await_fact(lambda: ask(follower, "DBSIZE") < 10 and "healthy" in web.codes(follower), "the remedy")
 
 
 def test_three_nodes():

@@ -91,7 +91,7 @@ def test_single_nodes_with_one_list(three):
             await_fact(lambda: web.get(node, path).status == 503, f"{path} fails")
     kept = three[0]
     expect(web.get(kept, "/livez").status, 200, "a restart would not help")
-    await_fact(lambda: "second cluster" in web.summary(kept), "the status page")
+    web.await_finding(kept, "conflict", "stopped")
     with Connection(kept) as client:
         expect(client.info_fields("raft_state", "raft_serves"), ["conflict", "0"], "INFO")
         check("belongs to another" in str(client.ask("RAFT STATUS")), "RAFT STATUS has the reason")

@@ -36,7 +36,7 @@ def test_no_candidate(leader_returns):
             cluster[0].start()
 
         for node in survivors:
-            await_fact(lambda node=node: TROUBLE in web.summary(node), "the status page names the trouble")
+            web.await_finding(node, "no-candidate", "stopped")
             health = web.status(node)["health"]
             check(health["level"] == "critical" and REMEDY in health["advice"], f"the status page: {health}")
             await_fact(lambda node=node: f"{TROUBLE}: run {REMEDY}" in ask(node, "RAFT STATUS"), "RAFT STATUS")
@@ -47,4 +47,5 @@ def test_no_candidate(leader_returns):
         expect(ask(survivors[0], REMEDY), "+OK", "the remedy")
         for node in survivors:
             await_fact(lambda node=node: ask(node, "SET key value") == "+OK", "the cluster serves again")
-            await_fact(lambda node=node: TROUBLE not in ask(node, "RAFT STATUS") + web.summary(node), "no trouble")
+            await_fact(lambda node=node: TROUBLE not in ask(node, "RAFT STATUS") and "no-candidate" not in web.codes(node),
+                       "no trouble")

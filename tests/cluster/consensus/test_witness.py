@@ -457,7 +457,7 @@ def test_replacing_the_last_data_node():
             client.send("RAFT", "ADD", "%s:%d" % second.address, "REPLACE", 1)
             second.start()
             check(isinstance(client.read(), int), "the witness is added")
-        wait_until(lambda: "stays a learner" in web.summary(first), "the verdict")
+        web.await_finding(first, "witness-held")
         expect(sorted(row["standing"] for row in members_of(first).values()), ["learner", "voter"], "the members")
         expect(ask(first, "SET after yes"), "+OK", "the data node serves")
         restart(second, "data")

@@ -35,10 +35,6 @@ def await_metrics(node, wanted):
     await_fact(lambda: wanted.items() <= web.metrics(node).items(), f"the metrics include {wanted}")
 
 
-def await_verdict(node, pattern):
-    await_fact(lambda: re.search(pattern, web.summary(node)), f"the verdict matches {pattern!r}")
-
-
 def await_probe(node, path, status):
     await_fact(lambda: web.get(node, path).status == status, f"{path} returns {status}")
 
@@ -101,7 +97,7 @@ def test_roles():
         leader, follower, witness = by_role(members)
         for node in members:
             await_probe(node, "/member", 200)
-            await_verdict(node, "^Healthy.*can tolerate 1 node failure")
+            web.await_finding(node, "healthy", text="any 1 may fail")
             await_metrics(node, {"hamok_witnesses": 1, "hamok_data_voters_serving": 2, "hamok_participates": 1})
             check_roles_of_members(node, id_of(witness))
         await_info(leader, {"raft_node_role": "data", "raft_participates": "1", "connected_slaves": "1"})
@@ -135,11 +131,10 @@ def test_verdicts():
         witness_id = id_of(witness)
         follower.kill()
         for node in (leader, witness):
-            await_verdict(node,
-                          f"only node {web.name(leader)} has the data loaded.*stop the service.*no write would be")
+            web.await_finding(node, "one-data-node", text=f"only {web.name(leader)} has the data loaded")
             await_metrics(node, {"hamok_data_voters_serving": 1, "hamok_voters_up": 2})
         leader.kill()
-        await_verdict(witness, "^No quorum")
+        web.await_finding(witness, "no-quorum", "stopped")
         await_probe(witness, "/member", 503)
         await_info(witness, {"raft_participates": "0", "raft_leader_id": "0"})
         await_metrics(witness, {"hamok_participates": 0, "hamok_has_leader": 0})
@@ -153,8 +148,7 @@ def test_verdicts():
         for node in (leader, follower):
             node.start()
         for node in (leader, follower):
-            await_verdict(node,
-                          f"^Witness {web.name(witness)} is unreachable.*stop the service.*no write would be lost")
+            web.await_finding(node, "down", "at-risk", text=web.name(witness))
             check_roles_of_members(node, witness_id)
 
 
@@ -180,8 +174,8 @@ def test_witness_that_leads():
             await_metrics(witness, {"hamok_witness_replaces_files": 1, "hamok_is_leader": 0, "hamok_has_leader": 0})
             await_fact(lambda: "is a witness, and leads" in status_row(follower, "trouble"), "the data node's trouble")
             check("unusable" in status_row(witness, "trouble"), "the witness's trouble")
-            await_verdict(witness, "^No data node has the newest writes.*unusable")
-            await_verdict(follower, f"^Witness {web.name(witness)} leads until|^This node is catching up")
+            web.await_finding(witness, "witness-cannot-hand-over", "stopped")
+            await_fact(lambda: {"witness-leads", "catching-up"} & set(web.codes(follower)), "the follower waits")
             for node in (follower, witness):
                 expect([info(node)[name] for name in ("raft_leader_id", "master_port")], ["0", "0"], "INFO")
                 expect(ask(node, "ROLE")[1:4], ["", 0, "connect"], "ROLE")
@@ -202,11 +196,11 @@ def test_failing_fetch():
             await_fact(lambda: "0" not in map(info(witness).get, ("raft_witness_wanted_index",
                                                                    "raft_witness_snapshot_source")), "a fetch is due")
             check(status_row(witness, "snapshot-fetch").startswith("up to index"), "RAFT STATUS shows the fetch")
-            await_verdict(witness, "cannot fetch a snapshot")
+            web.await_finding(witness, "fetch-failed", "degraded")
             await_metrics(witness, {"redis_rdb_last_bgsave_status": 0, "hamok_participates": 1})
             check(web.metrics(witness)["hamok_witness_wanted_index"] > 0, "the fetch is a metric")
         await_metrics(witness, {"hamok_witness_wanted_index": 0, "redis_rdb_saves_total": 1})
-        await_verdict(witness, "^Healthy")
+        web.await_finding(witness, "healthy")
 
 
 @contextlib.contextmanager
@@ -240,20 +234,20 @@ def test_unwritable_feature_level():
             witness.start()
             for node in (leader, follower):
                 await_fact(lambda node=node: "compaction are suspended" in node.log(), "the level is not stored")
-                await_verdict(node, "^This node cannot store its feature level")
+                web.await_finding(node, "level-not-stored", "degraded")
                 check("feature level can't be stored" in status_row(node, "trouble"), "RAFT STATUS gives the reason")
                 await_metrics(node, {"redis_rdb_last_bgsave_status": 0, "hamok_participates": 1})
                 expect(ask(node, "BGSAVE"), "+Background saving started", "BGSAVE")
                 await_info(node, {"rdb_bgsave_in_progress": "0", "rdb_last_bgsave_status": "err"})
             with Connection(witness) as operator:
                 operator.send("RAFT", "SNAPSHOT")
-                await_verdict(witness, "cannot fetch a snapshot")
+                web.await_finding(witness, "fetch-failed", "degraded")
             expect([path for node in members for path in pathlib.Path(node.directory).glob("*.rdb")], [], "snapshots")
-        await_verdict(witness, "^Healthy")
+        web.await_finding(witness, "healthy")
         for node in (leader, follower):
             await_fact(lambda node=node: ask(node, "SAVE") == "+OK", "snapshots are written again")
             expect(status_row(node, "trouble"), "", "the trouble in RAFT STATUS")
-            await_verdict(node, "^Healthy")
+            web.await_finding(node, "healthy")
 
 
 def test_diverged_data_nodes():
@@ -265,7 +259,7 @@ def test_diverged_data_nodes():
             client.do("EVAL", "return redis.call('SET', KEYS[1], tostring(tonumber(ARGV[1])))", 1, "key", number)
             client.send("RAFT", "VERIFY")
             await_fact(lambda: info(witness)["raft_witness_disagreement_index"] != "0", "the witness hears the digests")
-        await_verdict(witness, "states differ")
+        web.await_finding(witness, "no-agreement", "stopped")
         check("digests differ" in status_row(witness, "trouble"), "RAFT STATUS gives the reason")
         check(web.metrics(witness)["hamok_witness_disagreement_index"] > 0, "the disagreement is a metric")
 
@@ -386,12 +380,12 @@ def test_shard_contact_becomes_a_witness():
 @pytest.mark.long
 def test_three_and_two():
     with web.cluster(build.SERVER, 5, witnesses=2) as (first, second, third, witness, _):
-        await_verdict(witness, "^Healthy.*can tolerate 2 node failures")
+        web.await_finding(witness, "healthy", text="any 2 may fail")
         first.kill()
-        await_verdict(witness, "can tolerate 1 more failure")
+        web.await_finding(witness, "down", "degraded")
         second.kill()
         for node in (third, witness):
-            await_verdict(node, f"are unreachable.*only node {web.name(third)} has the data loaded.*no write would be")
+            web.await_finding(node, "one-data-node", text=f"{web.name(third)} has the data loaded")
 
 
 @pytest.mark.long
@@ -406,8 +400,8 @@ def test_loading_data_node():
             follower.start()
             await_info(follower, {"raft_state": "loading"})
             for node in (leader, witness):
-                await_verdict(node, f"is not ready.*only node {web.name(leader)} has the data loaded")
-        await_verdict(witness, "^Healthy")
+                web.await_finding(node, "one-data-node", text=f"{web.name(leader)} has the data loaded")
+        web.await_finding(witness, "healthy")
 
 
 @pytest.mark.long
@@ -416,8 +410,8 @@ def test_stalled_witness():
         leader, _, witness = by_role(members)
         with fault(witness, "hung"):
             expect(ask(leader, "SET key value"), "+OK", "a write")
-            await_verdict(leader, f"^Witness {web.name(witness)} is down with a stalled disk.*no write would be lost")
-            await_verdict(witness, "disk is stalled")
+            web.await_finding(leader, "disk-stalled", "at-risk", text=web.name(witness))
+            web.await_finding(witness, "disk-stalled", text=web.name(witness))
             await_probe(witness, "/member", 503)
             await_metrics(witness, {"hamok_disk_stalled": 1, "hamok_participates": 0})
             await_info(witness, {"raft_participates": "0"})
@@ -451,7 +445,7 @@ def test_paced_successor():
                 client.do("SET", "key", MEGABYTE)
                 reports = {"INFO": info(leader)["raft_paced_successor"] == follower_id,
                            "RAFT STATUS": f"node {follower_id}: falling behind" in status_row(leader, "catch-up"),
-                           "verdict": "writes are slowed down" in web.summary(leader)}
+                           "verdict": "slows-writes" in web.codes(leader)}
                 seen.update(name for name, is_reported in reports.items() if is_reported)
                 return len(seen) == len(reports)
             await_fact(has_seen_all, "the leader reports the slowdown")

@@ -86,10 +86,10 @@ def test_larger_data_keep_the_legacy_limit(count, options, sizes):
             expect(members[0].do("SAVE"), "+OK", "the next start loads a snapshot")
         for node in members:
             await_log(node, "or set memory-limit")
-            await_fact(lambda node=node: WARNING in web.summary(node), "the status page warns")
+            web.await_finding(node, "memory-limit-exceeded", "degraded")
         nodes.await_ok(members[0], "FLUSHALL")
         await_limit(members[0], min(sizes.values()))
-        await_fact(lambda: WARNING not in web.summary(members[0]), "the warning ends")
+        await_fact(lambda: "memory-limit-exceeded" not in web.codes(members[0]), "the warning ends")
 
 
 def test_large_value_counts_with_its_reserve():

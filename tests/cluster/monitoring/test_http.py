@@ -18,7 +18,7 @@ from harness.waits import PATIENCE_SECONDS, await_fact
 
 
 CONNECTIONS_MAX = 64
-HEALTHY = "Healthy: the cluster is serving and can tolerate 1 node failure."
+HEALTHY = "Healthy: 3 nodes, and any 1 may fail."
 
 
 @pytest.fixture
@@ -50,7 +50,7 @@ def read_until_closed(connection):
 def probes_during_bootstrap(cluster):
     first = cluster.nodes[0]
     first.start()
-    await_summary(first, "This node is waiting for the other nodes to bootstrap the cluster.")
+    await_summary(first, "Not serving: this node waits for the bootstrap.")
     expect([web.get(first, path).status for path in ("/livez", "/readyz", "/health", "/leader", "/metrics", "/")],
            [200, 503, 503, 503, 200, 200], "statuses during the bootstrap")
     check("[-]serving failed\n" in web.get(first, "/readyz").text, "a failure lists the checks")
@@ -82,8 +82,7 @@ def probes_after_failures(members):
     survivors = [node for node in members if node is not leader]
     leader.kill()
     for node in survivors:
-        await_summary(node, f"Node {web.name(leader)} is unreachable; the cluster is serving, "
-                            "but cannot tolerate another failure.")
+        await_summary(node, f"Serving, but one more failure stops it: {web.name(leader)} is down.")
         await_status(node, "/readyz", 200)
         await_fact(lambda node=node: web.metrics(node)[
             f'hamok_peer_up{{peer="{leader_id}",address="127.0.0.1:{leader.address[1]}"}}'] == 0, "hamok_peer_up")
@@ -95,8 +94,7 @@ def probes_after_failures(members):
     nodes.follower(survivors).kill()
     lost = " and ".join(f"127.0.0.1:{member['port']}" for member in web.status(last)["members"]
                         if member["port"] != last.address[1])
-    await_summary(last, "No quorum: this node reaches only 1 of 3 voters, so it cannot serve. "
-                        f"Nodes {lost} are unreachable.")
+    await_summary(last, f"Not serving: there is no quorum, because {lost} are down.")
     await_status(last, "/readyz", 503)
     await_status(last, "/leader", 503)
     expect(web.get(last, "/livez").status, 200, "/livez without a quorum")

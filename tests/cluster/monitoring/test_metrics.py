@@ -183,9 +183,9 @@ def test_stuck_cut_over():
                     break
                 if line.startswith((b"PING", b"REPLCONF")):
                     link.sendall(b"+OK\r\n")
-            await_fact(lambda: "cut-over with Redis is in progress" in web.summary(node), "a cut-over is shown")
+            web.await_finding(node, "cut-over", "no-writes")
             listener.close()
-        await_fact(lambda: "cannot finish" in web.summary(node), "a stuck cut-over is shown")
+        web.await_finding(node, "cut-over-stuck", "no-writes")
         expect(client.ask("FAILOVER ABORT"), "+OK", "FAILOVER ABORT")
         await_fact(lambda: web.summary(node).startswith("Healthy"), "the abort ends it")
 

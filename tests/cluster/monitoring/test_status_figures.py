@@ -64,7 +64,7 @@ def test_catch_up_is_not_charted():
         paused_ms = uptime_ms(node)
         suspend(node)
         write(leader)
-        await_fact(lambda: "unreachable" in web.summary(leader), "the pause lasts for seconds")
+        await_fact(lambda: "down" in web.codes(leader), "the pause lasts for seconds")
         node.process.send_signal(signal.SIGCONT)
         await_fact(lambda: uptime_ms(node) > paused_ms + 3000, "the node reports again")
         expect_only_new_writes(node, paused_ms)
@@ -119,7 +119,7 @@ def test_memory_of_the_members():
         def is_shown():
             memory_limits.exhaust(writer, "queue")
             health = web.status(node)["health"]
-            is_advised = f"node {web.name(small)} is full" in health["summary"] and health["command"] == command
+            is_advised = f"{web.name(small)} is full" in health["summary"] and health["command"] == command
             return shown_memory(node) == memory_with(figures) and (command is None or is_advised)
         await_fact(is_shown, f"{figures}, with {command!r}")
 

@@ -49,7 +49,7 @@ def page():
 
 
 def healthy(page, node):
-    page.await_text("#health", "Healthy.*can tolerate 1 node failure")
+    page.await_text("#health", "Healthy.*any 1 may fail")
     page.await_text("#members", r"(Up.*\d+\.\d+\.\d+.*){3}")
     expect(sorted(re.findall("Leader|Follower", page.browser.text("#members"))),
            ["Follower", "Follower", "Leader"], "roles")
@@ -88,13 +88,13 @@ def slow_and_blocked(page, node):
 def failures(page, members, node):
     leader = nodes.leader(members)
     leader.kill()
-    page.await_text("#health", f"Degraded.*Node {web.name(leader)} is unreachable.*cannot tolerate another.*Restart")
+    page.await_text("#health", f"Degraded.*one more failure stops it: {web.name(leader)} is down.*Start")
     page.await_text("#command", f"^To replace a lost machine: hamok add NEW --replace {web.name(leader)}$")
     page.await_text("#members", "Unreachable((?!Node).)*unknown")
     page.await_text("#elections", "elected in term.*elected in term")
     page.check_views("node-down")
     next(other for other in members if other not in (leader, node)).kill()
-    page.await_text("#health", "Critical.*No quorum.*1 of 3.*are unreachable.*hamok status")
+    page.await_text("#health", "Critical.*no quorum, because .* are down.*Start the missing nodes")
     page.check_views("no-quorum")
     node.kill()
     page.await_text("#health", "not responding")
@@ -139,15 +139,15 @@ def test_stalled_disks(page):
         page.await_text("#members", "(OK.*){3}")
         hanging.hang(hung)
         nodes.await_ok(leader, "SET a 1")
-        page.await_text("#health", "Degraded.*down with a stalled disk.*cannot tolerate another failure")
+        page.await_text("#health", "Degraded.*one more failure stops it.*a disk that does not respond")
         page.await_text("#members", r"Failed.*Stalled for \d")
         page.check_views("stalled-member")
         page.browser.open(hung)
-        page.await_text("#health", "Critical.*This node's disk is stalled")
+        page.await_text("#health", "Critical.*a disk that does not respond")
         page.check_views("stalled-self")
         other.kill()
         page.browser.open(leader)
-        page.await_text("#health", "Critical.*only 1 of 3 voters is reachable and has a working disk")
+        page.await_text("#health", "Critical.*no quorum")
         page.await_text("#advice", "Restart the unreachable nodes.*check the failed volumes")
         page.check_views("stalled-quorum")
     check_console(page.browser)
@@ -168,12 +168,12 @@ def test_catching_up(page):
         operator.send("RAFT", "ADD", new.announced, "REPLACE", lost_id)
         new.start()
         expect(operator.read(), 4, "RAFT ADD")
-        replacing = f"Node {new.announced} is catching up to replace node {web.name(lost)}"
+        replacing = f"{web.name(lost)} is down, and {new.announced} is catching up to replace it"
         progress = r"Node \S+: receiving the snapshot · \d+ % · [\d.]+ .iB of 24 MiB · about \d+ (s|min) left"
         for name, node, summary in (("leader", leader, replacing), ("follower", follower, replacing),
-                                    ("receiver", new, "This node is catching up")):
+                                    ("receiver", new, "is catching up")):
             page.browser.open(node)
-            page.await_text("#health", f"{summary}.*No action is needed.*{progress}")
+            page.await_text("#health", f"{summary}.*restart no node meanwhile.*{progress}")
             page.check_views(f"catch-up-{name}")
         new.link.rate = 1e9
         page.await_text("#health", "Healthy")
@@ -188,7 +188,7 @@ def test_full_node(page):
     with cluster as members:
         page.browser.open(members[0])
         memory_limits.exhaust(Connection(members[0]), "queue")
-        page.await_text("#health", f"Critical.*node {web.name(small)} is full.*--replace {web.name(small)}")
+        page.await_text("#health", f"Critical.*{web.name(small)} is full.*--replace {web.name(small)}")
         page.await_text(".memory-full", r"^[\d.]+ MiB of 48 MiB · full$")
         page.check_views("full-node")
     check_console(page.browser)
@@ -201,19 +201,21 @@ def test_hostile_text(page):
         expect(Connection(node).do("REPLICAOF", MARKUP, 1), "+OK", "REPLICAOF")
         page.browser.open(node)
         page.await_text("#links", re.escape(MARKUP))
-        page.await_text("#health", "link to the Redis source is down")
+        page.await_text("#health", "not in sync with Redis.*the link is down")
         page.check_views("markup")
         page.browser.evaluate(f"""{{
             const status = structuredClone(latest), text = {MARKUP!r};
             Object.assign(status.health, {{summary: text, advice: text, manual: text, command: text,
                                            command_purpose: text}});
+            status.health.findings.push({{severity: text, text, advice: text, manual: text, command: text,
+                                          command_purpose: text}});
             Object.assign(status.node, {{version: text, role: text}});
             status.members.push({{id: 2, host: text, port: 1, http_port: 1, role: text, version: text,
                                   condition: "up"}});
             status.elections[0].cause = text;
             window.fetch = async () => new Response(JSON.stringify(status));
         }}""")
-        for selector in ("#summary", "#advice", "#command", "#identity", "#members", "#elections"):
+        for selector in ("#summary", "#advice", "#command", "#findings", "#identity", "#members", "#elections"):
             page.await_text(selector, re.escape(MARKUP))
         expect(page.browser.evaluate("document.querySelectorAll('img, #members a').length"), 0, "injected elements")
         expect(page.browser.evaluate("try { document.body.innerHTML = '<b>' } catch (error) { error.name }"),
@@ -223,7 +225,7 @@ def test_hostile_text(page):
 def test_with_witness(page):
     with web.cluster(build.SERVER, 3, witnesses=1) as (first, second, witness):
         page.browser.open(witness)
-        page.await_text("#health", "Healthy.*can tolerate 1 node failure.*This node is a witness")
+        page.await_text("#health", "Healthy.*any 1 may fail.*This node is a witness")
         page.await_text("#identity", r"^Node \d · witness")
         expect(sorted(re.findall("Leader|Follower|Witness", page.browser.text("#members"))),
                ["Follower", "Leader", "Witness"], "roles")
@@ -233,7 +235,7 @@ def test_with_witness(page):
         page.check_views("witness")
         first.kill()
         page.browser.open(second)
-        page.await_text("#health", r"Degraded.*only node \S+ has the data loaded.*no write would be lost")
+        page.await_text("#health", r"Degraded.*only \S+ has the data loaded.*no write would be lost")
         check("is a witness" not in page.browser.text("#health"), "a data node has no note")
         page.check_views("one-data-node")
     check_console(page.browser)

@@ -217,7 +217,7 @@ def test_truncated_file():
             expect([info(client, "persistence")["loading"], client.ask("ROLE")[3]], ["1", "sync"], "INFO and ROLE")
             for command in ("GET k", "RAFT VERIFY"):
                 check(client.ask(command).startswith("-LOADING"), f"{command} while loading")
-            await_fact(lambda: "is loading the data" in web.summary(node), "the status page shows the sync")
+            web.await_finding(node, "source-loading", "stopped")
             check("[-]full_sync failed" in web.get(node, "/readyz").text, "/readyz fails during the sync")
             node.process.terminate()
             expect(node.process.wait(PATIENCE_SECONDS), 0, "a shutdown while loading")
@@ -230,7 +230,7 @@ def test_truncated_file():
         client.ask("REPLCONF rdb-only 1")
         for command in ("DBSIZE", "BGSAVE", "SYNC"):
             check(client.ask(command).startswith("-LOADING"), f"{command} after the broken sync")
-        await_fact(lambda: "has deleted the data" in web.summary(node), "the status page shows the loss")
+        web.await_finding(node, "source-incomplete", "stopped")
         await_fact(lambda: web.get(node, "/member").status == 200, "the node participates")
         check("[-]full_sync failed" in web.get(node, "/readyz").text, "/readyz fails after the broken sync")
         check("FORCE" in client.ask("REPLICAOF NO ONE"), "the form that Sentinel sends is refused")
@@ -246,7 +246,7 @@ def test_readiness_with_a_sentinel_port_in_a_full_sync():
         node.do("REPLICAOF", *listener.getsockname())
         with accept_psync(listener) as connection:
             connection.sendall(b"+FULLRESYNC %s 0\r\n$100\r\nREDIS0009" % (b"a" * 40))
-            await_fact(lambda: "is loading the data" in web.summary(node), "the status page shows the sync")
+            web.await_finding(node, "source-loading", "stopped")
             check(node.do("GET", "key").startswith("-LOADING"), "GET")
             expect([web.get(node, f"/readyz{query}").status
                     for query in ("", "?exclude", "?exclude=restore", "?exclude=full_sync")],

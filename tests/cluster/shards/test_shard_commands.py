@@ -211,7 +211,7 @@ def failed_jobs(a, c):
     figures = info(a.leader())
     check(int(figures["cluster_migration_last_failure_time"]) > 0, "the time of the failure")
     check(int(figures["cluster_migration_aborted_steps"]) > 0, "aborted steps are counted")
-    await_fact(lambda: "migration from this shard failed" in web.summary(a.leader()), "the status page warns")
+    web.await_finding(a.leader(), "migration-failed", "degraded")
     await_fact(lambda: "hamok_slot_migration_failure_timestamp_seconds" in web.metrics(a[0]), "its metric")
     text = web.get(a[0], "/metrics").text
     expect(set(re.findall(r"^# TYPE (hamok_s(?:hard|lot)\w+)", text, re.M)) - set(re.findall(r"^\w+", text, re.M)),
@@ -236,7 +236,7 @@ def unreachable_target(a, b, c):
         expect_info(node, {"cluster_state": "ok", "cluster_slots_fail": "1"}, "CLUSTER", "INFO")
         check(re.search(rf"{target} \S+ master,fail .* disconnected 500\n", do(node, "CLUSTER", "NODES")), "NODES")
         await_fact(lambda: web.metrics(node).get(f'hamok_shard_up{{peer_shard="{name}"}}') == 0, "its metric")
-        await_fact(lambda: "1 other shard is unreachable, with 1 slot." in web.summary(node), "the status page")
+        web.await_finding(node, "slots-unreachable", "some-keys", text="owner of 1 of")
         status = web.status(node)
         expect(sorted((shard["slots"], shard["condition"]) for shard in status["shards"]),
                [(1, "unreachable"), (102, "up"), (16281, "up")], "the page's shards")

@@ -39,10 +39,6 @@ def await_metrics(node, wanted):
     await_fact(agree, f"the metrics have {wanted}")
 
 
-def await_summary(node, text):
-    await_fact(lambda: text in web.summary(node), f"the summary has {text!r}")
-
-
 def test_figures_and_failures():
     with group(3, "--maxmemory", "1gb") as a, group(1, "--maxmemory", "2gb") as b:
         shards.meet(b, a)
@@ -69,7 +65,7 @@ def test_figures_and_failures():
 
         follower.kill()
         await_shard(b[0], first, condition="degraded", voters_up=2)
-        await_summary(b[0], "1 other shard has a node that is down")
+        web.await_finding(b[0], "other-shard-degraded", "degraded")
         b[0].kill()
         leader = a.leader()
         await_shard(leader, second, condition="unreachable", figures="stale", keys=1)
@@ -82,14 +78,14 @@ def test_figures_and_failures():
 @pytest.mark.smoke
 def test_vacant_slots_and_goal():
     with group(1, "--cluster-slots", "0-9999") as a:
-        await_summary(a[0], "6384 slots are vacant")
+        web.await_finding(a[0], "slots-vacant", "some-keys", text="6384")
         await_metrics(a[0], {"hamok_slots_vacant": 6384})
         address = f"127.0.0.1:{a[0].address[1]}"
         with group(1, "--cluster-meet", address, "--cluster-slots", "9999") as refused:
-            await_summary(refused[0], "has not joined")
+            web.await_finding(refused[0], "shard-refused", "stopped")
             await_metrics(refused[0], {"hamok_shard_joining": 1})
         with group(1, "--cluster-meet", address, "--cluster-slots", "10000-16383") as b:
-            await_summary(a[0], "Healthy")
+            web.await_finding(a[0], "healthy")
             await_fact(lambda: b.do("CLUSTER", "REBALANCE") == "+OK", "CLUSTER REBALANCE")
             await_metrics(a[0], {'hamok_shard_rebalance_state{state="done"}': 1, "hamok_shards_draining": 0})
             await_fact(lambda: web.status(b[0])["cluster"]["rebalance"] == "done", "the status has the goal")
@@ -105,7 +101,7 @@ def test_separate_catalogs():
         name = b.do("CLUSTER", "MYSHARDID")
         expect(b.do("ACL", "SETUSER", "private"), "+OK", "a user of one shard")
         old_releases.upgrade(*a, *b)
-        await_summary(a[0], "separate users, functions and settings")
+        web.await_finding(a[0], "shards-apart", "degraded")
         await_fact(lambda: a.do("CLUSTER", "UNIFY") == "+OK", "CLUSTER UNIFY")
         await_shard(a[0], name, figures="current", catalog="shared")
-        await_summary(b[0], "Healthy")
+        web.await_finding(b[0], "healthy")

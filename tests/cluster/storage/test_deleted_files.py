@@ -59,7 +59,7 @@ def test_single_node(pattern, arguments, directory):
         check(REFUSAL in Connection(node).ask("SET a 2"), "a write is refused")
         expect(node.do("GET", "a"), "1", "a read")
         await_fact(lambda: "[-]disk failed" in web.get(node, "/readyz").text, "/readyz names the disk")
-        await_fact(lambda: "files were deleted" in web.summary(node), "the status page")
+        web.await_finding(node, "files-deleted")
         expect(Connection(node).info("raft_disk_state"), "stalled", "INFO")
         check(NOTICE in node.ask("RAFT STATUS").decode(), "RAFT STATUS")
 

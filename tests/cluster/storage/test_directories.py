@@ -464,4 +464,4 @@ def test_directory_in_place_of_the_dump():
     with web.cluster(build.SERVER, 1) as (node,):
         path(node).mkdir()
         check(node.ask("SAVE").startswith(b"-"), "the save fails")
-        wait_until(lambda: "failed: input or output failed" in web.summary(node), "the status page says why", [node])
+        web.await_finding(node, "save-failed", "degraded", text="input or output failed")

@@ -251,7 +251,7 @@ def test_nothing_claims_durability():
             expect(client.ask(command), "+OK", command)
         check(nodes.is_free(node.address[1] + nodes.PEER_PORT_DISTANCE), "no node can join, despite the secret")
         check("(memory only)" in client.ask("RAFT STATUS"), "RAFT STATUS")
-        await_fact(lambda: "memory only" in web.summary(node), "the status page names the mode")
+        web.await_finding(node, "memory-only", "note")
         expect([web.status(node)["node"]["memory_only"], web.metrics(node)["hamok_memory_only"]], [True, 1], "HTTP")
 
 

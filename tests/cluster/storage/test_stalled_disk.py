@@ -29,11 +29,9 @@ def trouble(node):
     return found[1] if found else ""
 
 
-def await_health(node, level, text):
-    def matches():
-        health = web.status(node).get("health", {})
-        return health.get("level") == level and text in health["summary"]
-    await_fact(matches, f"{level}: {text}")
+def await_health(node, level, code, severity, text=""):
+    web.await_finding(node, code, severity, text)
+    await_fact(lambda: web.status(node)["health"]["level"] == level, f"the level is {level}")
 
 
 def await_probe(node, status):
@@ -58,10 +56,9 @@ def cluster_flags(node, about):
 
 def follower_is_reported(leader, hung, other):
     hung_id = info(hung, "raft_node_id")
-    await_health(hung, "critical", "This node's disk is stalled, so clients must use the other nodes")
+    await_health(hung, "critical", "disk-stalled", "at-risk", web.name(hung))
     for node in (leader, other):
-        await_health(node, "warning",
-                     f"Node {web.name(hung)} is down with a stalled disk; the cluster is serving, but cannot")
+        await_health(node, "warning", "disk-stalled", "at-risk", web.name(hung))
         check("disk=stalled" in info(node, f"raft_node{hung_id}").split(","), "INFO names the member's disk")
         check("not a majority" in Connection(node).ask("SHUTDOWN SAFE"), "SHUTDOWN SAFE is refused")
         await_fact(lambda: "s_down" in sentinel_flags(node, hung), "Sentinel reports it as down")
@@ -94,7 +91,7 @@ def test_three_nodes():
         writer = Connection(leader)
         other.kill()
         writer.send("SET", "a", 2)
-        await_health(leader, "critical", "only 1 of 3 voters is reachable and has a working disk")
+        await_health(leader, "critical", "no-quorum", "stopped")
         await_probe(leader, 503)
         expect(info(leader, "raft_serves"), "0", "raft_serves without a majority of disks")
         await_fact(lambda: int(info(leader, "raft_oldest_uncommitted_ms")) > 0, "the age of the entry")
@@ -128,7 +125,7 @@ def test_full_follower(copies_on_write):
         if not copies_on_write:
             writer = Connection(leader)
             await_fact(lambda: writer.do("SET", "a", "x" * 100_000) and trouble(full), "its log files are used up")
-        await_health(leader, "warning", f"Node {web.name(full)} is down with a full disk")
+        await_health(leader, "warning", "disk-full", "at-risk", web.name(full))
         check("disk=full" in info(leader, f"raft_node{full_id}").split(","), "INFO names the member's disk")
         check("disk-full" in Connection(leader).ask("RAFT STATUS"), "and so does RAFT STATUS")
         await_fact(lambda: f"Node {full_id} has a full disk" in leader.log(), "the leader's log")
@@ -148,7 +145,7 @@ def test_single_node():
         hanging.hang(node)
         writer = Connection(node)
         writer.send("SET", "a", 1)
-        await_health(node, "critical", "This node's disk is stalled, and writes cannot be committed")
+        await_health(node, "critical", "disk-stalled", "stopped")
         check(int(info(node, "raft_oldest_write_ms")) >= 1000, "the age of the write")
         node.process.terminate()
         expect(node.process.wait(PATIENCE_SECONDS), 1, "the exit status after SIGTERM")

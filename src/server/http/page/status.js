@@ -65,13 +65,28 @@ const CONDITIONS = {
   unknown: ["", "Unknown"],
 };
 
+function adviceOf({ advice, manual }) {
+  const sentence = advice && `${capitalized(advice)}.`;
+  return manual ? [`${sentence} See `, html("code", {}, `docs/${manual}`), "."] : [sentence];
+}
+
+function commandOf({ command, command_purpose }) {
+  return command ? [`${command_purpose}: `, html("code", {}, command)] : [];
+}
+
+function renderFinding(finding) {
+  return html("li", {}, html("b", {}, `${finding.text}. `), ...adviceOf(finding), " ", ...commandOf(finding));
+}
+
 function renderHealth(health, label = LEVELS[health.level]) {
-  const { level, summary, advice, manual, command, command_purpose, removal = "" } = health;
+  const { level, summary, command, removal = "", findings = [] } = health;
   byId("health").className = `card ${level}`;
   patch(byId("level"), [label]);
   patch(byId("summary"), [capitalized(summary.replace(/^Healthy: /, ""))]);
-  patch(byId("advice"), manual ? [`${advice} See `, html("code", {}, `docs/${manual}`), "."] : [advice]);
-  patch(byId("command"), command ? [`${command_purpose}: `, html("code", {}, command)] : []);
+  patch(byId("advice"), adviceOf(health));
+  patch(byId("command"), commandOf(health));
+  patch(byId("findings"), findings.slice(1).map(renderFinding));
+  byId("findings").hidden = findings.length < 2;
   byId("command").hidden = !command;
   patch(byId("removal"), [removal]);
   byId("removal").hidden = !removal;
@@ -504,7 +519,7 @@ function render(status) {
     renderFreshness("warning", "Blocked");
     renderHealth({
       level: "warning", summary: `This node's event loop has been blocked for ${duration(status.stalled_ms)}.`,
-      advice: "A slow command or script is probably running. When it has finished, check SLOWLOG and the server log.",
+      advice: "A slow command or script is probably running. When it has finished, check SLOWLOG and the server log",
     });
   }
   renderProgress(node);
@@ -528,7 +543,7 @@ function renderOffline() {
   byId("catch-ups").hidden = true;
   renderHealth({
     level: "critical", summary: "This node is not responding.",
-    advice: "It may be down, starting or unreachable from here. Open another member's page to see the cluster's state.",
+    advice: "It may be down, starting or unreachable from here. Open another member's page to see the cluster's state",
   }, "No connection");
 }
 

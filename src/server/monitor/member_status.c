@@ -1,5 +1,5 @@
 /* member_status.c: see member_status.h. */
-#include "src/server/http/member_status.h"
+#include "src/server/monitor/member_status.h"
 
 #include <stdio.h>
 
@@ -23,6 +23,8 @@ static void add_lag(const struct server *server, const struct member_status *lea
                     struct member_status *status) {
     const struct node_figures *figures = &status->figures;
     status->has_exact_lag = figures->is_followed && figures->match_index != 0;
+    status->is_lagging = status->has_exact_lag ? figures->lag_ms >= PROFILES_LAGGING_MS
+                                               : profiles_is_lagging(server, figures->member.id);
     if (figures->is_leader || status->has_exact_lag) {
         status->has_lag = true;
         status->lag_entries = figures->lag_entries;

@@ -19,7 +19,7 @@ struct member_status {
     struct member_usage memory;                      /* zeroed: unknown */
     char version[32];                                /* empty: unknown */
     uint16_t http_port;                              /* 0: none, or unknown */
-    bool has_lag;
+    bool has_lag, is_lagging;
     bool has_exact_lag; /* this node leads and has found the member's position in the log */
     uint64_t lag_entries;
     uint64_t applied_index; /* or scanned, as it last reported; 0: unknown */

@@ -8,6 +8,7 @@ base_sources = files(
   'config/hidden_text.c',
   'config/pem.c',
   'config/secret_text.c',
+  'config/time_text.c',
   'crc64.c',
   'defragment_step.c',
   'duration_buckets.c',

@@ -6,7 +6,6 @@ config_sources = files(
   'config/module_lines.c',
   'config/slot_text.c',
   'config/config_record.c',
-  'config/time_text.c',
 )
 if units
   config_sources = run_command(write_units, config_sources, check: true).stdout().strip().split('\n')

@@ -1,7 +1,7 @@
 /* fuzz_time_text.c: durations and points in time. A time that is accepted survives being printed.
  */
 #include "base/check.h"
-#include "src/server/config/time_text.h"
+#include "base/config/time_text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -87,7 +87,7 @@ SOURCES = {
     "snapshot_packets": ["src/replica/snapshot/snapshot_receive.c", "src/replica/snapshot/snapshot_resume.c",
         "src/replica/snapshot/snapshot_send.c", "src/replica/snapshot/snapshot_skim.c"],
     "source": ["src/replica/source/source_replies.c", "src/replica/source/source_stream.c"],
-    "time_text": ["src/server/config/time_text.c"],
+    "time_text": ["base/config/time_text.c"],
     "time_series": [f"storages/time_series/{name}.c" for name in (
         "rdb_series", "sample_block", "sample_text", "series_options", "range_query", "label_filter")],
     "users": ["storages/core/acl/command_rights.c", "storages/core/acl/command_rules.c", "storages/core/acl/user.c",

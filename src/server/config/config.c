@@ -8,11 +8,11 @@
 #include <syslog.h>
 
 #include "base/config/config_text.h"
+#include "base/config/time_text.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/shortest_double.h"
 #include "src/server/config/slot_text.h"
-#include "src/server/config/time_text.h"
 #include "src/server/os/log.h"
 #include "storages/core/command/module_table.h"
 #include "storages/core/structures/event_classes.h"

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/config/time_text.h"
 #include "src/server/commands/registry.h"
-#include "src/server/config/time_text.h"
 #include "src/server/export/export_cuts.h"
 #include "src/server/export/export_file.h"
 #include "src/server/export/export_list.h"

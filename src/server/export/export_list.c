@@ -7,8 +7,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/config/time_text.h"
 #include "base/printable.h"
-#include "src/server/config/time_text.h"
 #include "src/server/export/export_units.h"
 #include "storages/core/acl/users.h"
 

@@ -1,8 +1,8 @@
 /* export_options.c: see export_options.h. */
 #include "src/server/export/export_options.h"
 
+#include "base/config/time_text.h"
 #include "base/number.h"
-#include "src/server/config/time_text.h"
 
 enum option {
     OPTION_DIR,

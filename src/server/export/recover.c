@@ -9,8 +9,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/config/time_text.h"
 #include "src/server/acl/auth_cache.h"
-#include "src/server/config/time_text.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/export/export_replay.h"
 #include "src/server/os/file_access.h"

@@ -5,8 +5,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/config/time_text.h"
 #include "base/memory.h"
-#include "src/server/config/time_text.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/history/archive.h"
 #include "src/server/os/thread.h"

@@ -4,7 +4,7 @@ executable('tests', [
     'test_handshake.c', 'test_hold.c', 'test_http.c', 'test_io_threads.c', 'test_priority.c', 'test_profile.c',
     'test_retention.c', 'test_sentinel.c', 'test_shard_overview.c', 'test_shard_replies.c', 'test_shard_views.c',
     'test_shrink_watch.c', 'test_startup.c', 'test_stopwatch.c', 'test_system_memory.c',
-    'test_time_text.c', 'test_tls.c', 'test_user_files.c', 'test_users.c', 'test_watchdog.c',
+    'test_tls.c', 'test_user_files.c', 'test_users.c', 'test_watchdog.c',
   ],
   dependencies: [criterion, server], override_options: quickly)
 

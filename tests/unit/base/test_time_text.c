@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "base/config/time_text.h"
 #include "base/random.h"
-#include "src/server/config/time_text.h"
 
 enum { INVALID = -1 };
 

@@ -1,5 +1,5 @@
 /* time_text.c: see time_text.h. */
-#include "src/server/config/time_text.h"
+#include "base/config/time_text.h"
 
 #include <stdio.h>
 

@@ -87,7 +87,7 @@ static void propose_restore_pieces(struct source_link *link) {
         if (session->start_index == UINT64_MAX) {
             source_link_propose(link, (struct source_entry){.step = SOURCE_RESTORE_CLEAR});
             session->start_index = link->proposed_index;
-            session->snapshot_was_wanted = link->replica->snapshots.is_wanted;
+            session->snapshot_was_needed = link->replica->snapshots.is_needed;
         }
         struct source_entry entry = {.step = SOURCE_RESTORE_PIECE,
                                      .from = link->restore.received_bytes - input.size,
@@ -104,7 +104,7 @@ static bool tend_restore(struct source_link *link) {
     if (link->restore.is_ending || !source_link_may_propose(link)) return true;
     const char *lost = why_client_is_lost(link), *unfit = why_file_does_not_fit(link);
     bool blocks_snapshot = session->start_index != UINT64_MAX &&
-                           link->replica->snapshots.is_wanted && !session->snapshot_was_wanted;
+                           link->replica->snapshots.is_needed && !session->snapshot_was_needed;
     if (lost != NULL)
         give_up_restore(link, RESTORE_INTERRUPTED, lost);
     else if (unfit != NULL)

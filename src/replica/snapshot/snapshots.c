@@ -267,7 +267,7 @@ static void take_over(struct replica *replica) {
     snapshots->is_known = false;
     disk_space_snapshot_succeeded(replica);
     /* A witness's file may be older than the reason for which one is wanted. */
-    if (!replica->config.is_witness) snapshots->is_wanted = false;
+    if (!replica->config.is_witness) snapshots->is_wanted = snapshots->is_needed = false;
     if (snapshots->next_is_received) {
         tell_installed(replica);
     } else {

@@ -186,7 +186,7 @@ static void take_file_header(struct source_link *link, struct bytes line) {
                                                     .to = session->file.size,
                                                     .data = bytes_of_text(session->id)});
     session->start_index = link->proposed_index;
-    session->snapshot_was_wanted = link->replica->snapshots.is_wanted;
+    session->snapshot_was_needed = link->replica->snapshots.is_needed;
     session->step = LINK_FILE;
 }
 

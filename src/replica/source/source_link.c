@@ -216,7 +216,7 @@ static void watch_resources(struct source_link *link) {
                                     &session->disk_full_us, SHORTAGE_US))
         source_link_stop(link, SOURCE_STOP_RESUMABLE,
                          BYTES("a node's disk has no space for the source's RDB file"));
-    else if (is_loading && replica->snapshots.is_wanted && !session->snapshot_was_wanted)
+    else if (is_loading && replica->snapshots.is_needed && !session->snapshot_was_needed)
         source_link_fail(link,
                          BYTES("the full sync was interrupted because a node needs a snapshot"));
 }

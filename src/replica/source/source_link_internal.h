@@ -53,7 +53,7 @@ struct link_session {
     char id[SOURCE_ID_SIZE + 1]; /* of this connection's stream */
     uint64_t sync_offset;
     struct source_file file;
-    bool snapshot_was_wanted; /* when the full sync began */
+    bool snapshot_was_needed; /* when the full sync began */
     uint64_t start_index;     /* of this connection's BEGIN or LINK */
     uint64_t acked_offset, acked_us;
     bool has_acked;

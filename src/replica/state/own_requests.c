@@ -20,6 +20,6 @@ void replica_own_request(struct replica *replica, uint32_t slot,
 void replica_snapshots_want(struct replica *replica) {
     struct snapshots *snapshots = &replica->snapshots;
     uint64_t soon_us = replica->now.now_us + SNAPSHOT_RETRY_SOON_US;
-    snapshots->is_wanted = true;
+    snapshots->is_wanted = snapshots->is_needed = true;
     if (snapshots->retry_us > soon_us) snapshots->retry_us = soon_us;
 }

@@ -152,6 +152,7 @@ struct snapshots {
     uint64_t asked_barrier;  /* with all that was committed then: behind this one (0: not begun), */
     uint64_t asked_until_us; /* or without it from then on, where no leader answers */
     bool is_wanted;          /* for what was found out, until there is one; see retry_us */
+    bool is_needed;          /* likewise, and not merely to repeat one that was put off */
     uint64_t retry_us;       /* not before that, after a failure */
     enum error last_error;
     uint64_t made, failed;

@@ -396,6 +396,18 @@ Test(restore, makes_way_for_a_snapshot) {
     expect_start(send_piece(HALF, SIZE_MAX), "+OK", "the last piece");
 }
 
+Test(restore, outlasts_a_save_that_is_put_off) {
+    char name[DISK_NAME_SIZE];
+    begin_restore();
+    snapshot_writer_destroy(replica_snapshot_begin(leader(), &(struct snapshot_options){0}, name));
+    expect_start(send_piece(0, HALF), "+OK", "the first piece");
+    replica_snapshot_put_off(leader());
+    run(SECOND_US / 10);
+    expect_start(send_piece(HALF, SIZE_MAX), "+OK", "the last piece");
+    run(SECOND_US / 10);
+    cr_expect_eq(replica_snapshot_status(leader()).made, 1, "the snapshot follows the restore");
+}
+
 Test(restore, needs_the_leader) {
     begin_cluster();
     struct box_client *other = replica_box_client(&box.replicas, 2);

@@ -1175,7 +1175,13 @@ Test(source, stops_at_a_command_that_does_not_fit_the_disk) {
 
 Test(source, interrupts_a_full_sync_for_a_snapshot) {
     follow();
+    char name[DISK_NAME_SIZE];
+    snapshot_writer_destroy(
+        replica_snapshot_begin(box.replicas.replicas[1], &(struct snapshot_options){0}, name));
     RECEIVE(FULL_RESYNC "$23\r\nREDIS");
+    replica_snapshot_put_off(box.replicas.replicas[1]);
+    source_box_run(&box, 10000);
+    expect_state(SOURCE_LOADING, ""); /* A save that was put off can wait. */
     replica_snapshots_want(box.replicas.replicas[1]);
     source_box_run(&box, 10000);
     expect_state(SOURCE_CONNECTING, "a node needs a snapshot");

@@ -26,10 +26,14 @@ enum field {
 };
 
 static const char *const field_names[FIELD_COUNT] = {
-    [FIELD_INDEX] = "raft-index",     [FIELD_TERM] = "raft-term",
-    [FIELD_HASH] = "raft-hash",       [FIELD_DIGEST] = "raft-digest",
-    [FIELD_CLUSTER] = "raft-cluster", [FIELD_NODE] = "raft-node",
-    [FIELD_MEMBERS] = "raft-members", [FIELD_ORIGINS] = "raft-origins",
+    [FIELD_INDEX] = "raft-index",
+    [FIELD_TERM] = "raft-term",
+    [FIELD_HASH] = "raft-hash",
+    [FIELD_DIGEST] = "raft-digest",
+    [FIELD_CLUSTER] = SNAPSHOT_CLUSTER_FIELD,
+    [FIELD_NODE] = "raft-node",
+    [FIELD_MEMBERS] = "raft-members",
+    [FIELD_ORIGINS] = "raft-origins",
     [FIELD_SKIPS] = "raft-skips",
 };
 

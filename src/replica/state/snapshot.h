@@ -25,6 +25,7 @@
 
 #define SNAPSHOT_NAME "snapshot.rdb"
 #define SNAPSHOT_SET_ASIDE "damaged-snapshot.rdb"
+#define SNAPSHOT_CLUSTER_FIELD "raft-cluster" /* An export has this one too. */
 
 struct snapshot_head {
     struct raft_position position; /* of the last applied entry */

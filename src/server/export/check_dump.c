@@ -9,6 +9,7 @@
 
 #include "base/config/config_text.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "src/lua/functions.h"
 #include "src/server/config/config.h"
 #include "src/server/os/clock.h"
@@ -25,6 +26,7 @@
 
 struct dump_check {
     const char *name;
+    int64_t fd;                /* of --fd, which replaces the name except in messages; or -1 */
     struct storages *storages; /* gets the functions and search indexes */
     struct rdb_reader *reader;
     uint64_t keys, memory_bytes;
@@ -48,7 +50,7 @@ static void measure_key(void *context, uint8_t db, const struct item *item) {
 /* False with errno. The reader keeps its own error. */
 static bool feed_file(const struct dump_check *check) {
     enum { READ_BYTES = 1 << 20 };
-    int fd = open(check->name, O_RDONLY | O_CLOEXEC);
+    int fd = check->fd >= 0 ? (int)check->fd : open(check->name, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return false;
     char *piece = memory_allocate(READ_BYTES);
     ssize_t size;
@@ -132,6 +134,11 @@ static void print_findings(const struct dump_check *check) {
     struct bytes level;
     bool is_ours = rdb_reader_find_pair(check->reader, BYTES(RDB_AUX_LEVEL), &level);
     printf("plain_redis: %s\n", is_ours || statistics.modules != 0 ? "no" : "yes");
+    struct bytes version;
+    if (rdb_reader_find_pair(check->reader, BYTES("valkey-ver"), &version))
+        print_named("valkey_version", version);
+    else if (!is_ours && rdb_reader_find_pair(check->reader, BYTES("redis-ver"), &version))
+        print_named("redis_version", version);
     print_dump_users(check);
     print_dump_feeds(check);
     if (statistics.unknown_version != 0)
@@ -146,6 +153,9 @@ static bool read_option(struct dump_check *check, const char *name, const char *
         check->is_relaxed = strcmp(value, "relaxed") == 0;
         return check->is_relaxed || strcmp(value, "strict") == 0;
     }
+    if (strcmp(name, "--fd") == 0)
+        return number_parse_i64(bytes_of_text(value), &check->fd) && check->fd >= 0 &&
+               check->fd <= INT32_MAX;
     int64_t bytes;
     if (!config_parse_memory(bytes_of_text(value), &bytes) || bytes < 0) return false;
     if (strcmp(name, "--memory-limit") == 0) {
@@ -160,6 +170,7 @@ int check_dump_main(int count, char **arguments) {
     uint64_t system_bytes = system_memory_read("").limit, data_bytes = memory_data_limit();
     struct dump_check check = {
         .name = arguments[0],
+        .fd = -1,
         .is_relaxed = true,
         .host = {.lua_memory = LUA_MEMORY_MAX,
                  .process_bytes = system_bytes < data_bytes ? system_bytes : data_bytes}};
@@ -168,7 +179,8 @@ int check_dump_main(int count, char **arguments) {
         is_valid = read_option(&check, arguments[i], arguments[i + 1]);
     if (!is_valid) {
         fprintf(stderr, "hamok-server: usage: hamok-server --check-dump FILE "
-                        "[--rdb-version-check strict] [--memory-limit SIZE] [--lua-memory SIZE]\n");
+                        "[--rdb-version-check strict] [--memory-limit SIZE] [--lua-memory SIZE] "
+                        "[--fd NUMBER]\n");
         return 1;
     }
     uint64_t hash_seed;

@@ -198,9 +198,12 @@ static bool run(struct exporter *exporter, int count, char **arguments) {
     if (options->lists) return true;
     struct replay *replay = exporter->replay.replay;
     replay_return_loans(replay);
-    if (!export_file_write(&exporter->file, replay_storages(replay), replay_position(replay).index,
-                           error))
-        return false;
+    const struct identity *identity = &exporter->source.identity;
+    char cluster[2 * sizeof(identity->cluster) + 1];
+    identity_print_id(identity->cluster, sizeof(identity->cluster), cluster);
+    struct exported_state state = {replay_storages(replay), replay_position(replay).index,
+                                   export_replay_time_ms(&exporter->replay), cluster};
+    if (!export_file_write(&exporter->file, &state, error)) return false;
     print_result(exporter);
     return true;
 }

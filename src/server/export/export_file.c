@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "src/replica/state/snapshot.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/os/file_access.h"
 #include "src/server/os/memory_usage.h"
@@ -61,23 +61,19 @@ bool export_file_prepare(struct export_file *file, const char *name, const char 
            refuse(name, file_error(file->directory, NULL).text, error);
 }
 
-struct exported_state {
-    const struct storages *storages;
-    uint64_t index;
-};
-
 static bool write_rdb(int fd, const void *context, struct buffer *error) {
     (void)error;
     const struct exported_state *state = context;
     char label[CUT_LABEL_SIZE] = "";
     bool is_at_mark = storages_cut_label(state->storages, state->index, label);
-    struct rdb_pair cut = {BYTES(RDB_AUX_CUT), bytes_of_text(label)};
+    struct rdb_pair pairs[] = {{BYTES(SNAPSHOT_CLUSTER_FIELD), bytes_of_text(state->cluster)},
+                               {BYTES(RDB_AUX_CUT), bytes_of_text(label)}};
     struct rdb_write_options options = {.redis_version = BYTES(REDIS_VERSION),
-                                        .created_s = time(NULL),
+                                        .created_s = state->time_ms / 1000,
                                         .used_memory = memory_used(),
                                         .compress = true,
-                                        .pairs = &cut,
-                                        .pair_count = is_at_mark};
+                                        .pairs = pairs,
+                                        .pair_count = 1 + is_at_mark};
     struct rdb_writer *writer = rdb_writer_create(state->storages, &options);
     struct buffer piece = {0};
     bool is_last = false, is_written = true;
@@ -107,16 +103,15 @@ bool export_file_replace(const struct export_file *file, export_producer *produc
     return is_done;
 }
 
-bool export_file_write(const struct export_file *file, const struct storages *storages,
-                       uint64_t index, struct buffer *error) {
-    struct exported_state state = {storages, index};
-    if (storages_incomplete_error(storages) != NULL)
+bool export_file_write(const struct export_file *file, const struct exported_state *state,
+                       struct buffer *error) {
+    if (storages_incomplete_error(state->storages) != NULL)
         return refuse(file->is_standard_output ? "standard output" : file->path,
                       "at this point a restore or a full sync has deleted the data, and has not "
                       "finished: find it with --list, and export the data before it",
                       error);
     if (file->is_standard_output)
-        return write_rdb(STDOUT_FILENO, &state, error) ||
+        return write_rdb(STDOUT_FILENO, state, error) ||
                refuse("standard output", strerror(errno), error);
-    return export_file_replace(file, write_rdb, &state, error);
+    return export_file_replace(file, write_rdb, state, error);
 }

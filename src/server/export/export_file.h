@@ -25,6 +25,13 @@ typedef bool export_producer(int fd, const void *context, struct buffer *error);
 /* Replaces an existing file. False, with the reason in `error`, on failure. */
 bool export_file_replace(const struct export_file *file, export_producer *produce,
                          const void *context, struct buffer *error) MUST_USE;
-/* The same with a dump of the storages, whose last entry has this index. */
-bool export_file_write(const struct export_file *file, const struct storages *storages,
-                       uint64_t index, struct buffer *error) MUST_USE;
+
+struct exported_state {
+    const struct storages *storages;
+    uint64_t index;      /* of its last entry */
+    int64_t time_ms;     /* its wall time, which the file has as its time of creation */
+    const char *cluster; /* the ID, as text */
+};
+/* export_file_replace() with a dump of that state. */
+bool export_file_write(const struct export_file *file, const struct exported_state *state,
+                       struct buffer *error) MUST_USE;

@@ -49,10 +49,22 @@ static void describe_command(struct buffer *line, enum listed listed,
     buffer_append_format(line, " removed %" PRIu64 " keys", removed);
 }
 
-static void print_line(struct lister *lister, uint32_t ordinal, struct buffer *text) {
+struct event {
+    const char *kind;
+    uint32_t ordinal;
+    uint64_t removed; /* keys */
+};
+
+static void print_line(struct lister *lister, struct event event, struct buffer *text) {
     const struct export_replay *replay = &lister->replay;
-    printf("%s  --before %" PRIu64 ":%u  %.*s\n", time_text_of(export_replay_time_ms(replay)).text,
-           replay_position(replay->replay).index, ordinal, (int)text->size, text->data);
+    struct time_text time = time_text_of(export_replay_time_ms(replay));
+    uint64_t index = replay_position(replay->replay).index;
+    if (replay->options->lists_fields)
+        printf("%s\t%" PRIu64 "\t%s\t%" PRIu64 ":%u\t", event.kind, event.removed, time.text, index,
+               event.ordinal);
+    else
+        printf("%s  --before %" PRIu64 ":%u  ", time.text, index, event.ordinal);
+    printf("%.*s\n", (int)text->size, text->data);
     fflush(stdout);
     buffer_clear(text);
     lister->found++;
@@ -87,17 +99,19 @@ static void print_command(struct lister *lister, enum listed listed,
         printable_append(&text, storages_user_name(call->storages, call->user));
     }
     buffer_append_byte(&text, ')');
-    print_line(lister, unit.ordinal, &text);
+    print_line(lister, (struct event){listed_names[listed], unit.ordinal, removed}, &text);
 }
 
 static void on_sync(struct export_replay *replay, uint64_t keys) {
     const struct storages *storages = replay_storages(replay->replay);
+    bool is_restore = storages_restore_state(storages)->phase != RESTORE_NONE;
     /* A restore is listed even without keys, because it may have undone the flush before it. */
-    if (keys == 0 && storages_restore_state(storages)->phase == RESTORE_NONE) return;
+    if (keys == 0 && !is_restore) return;
     struct buffer text = {0};
     buffer_append_format(&text, "%s removed %" PRIu64 " keys", export_replacement_name(storages),
                          keys);
-    print_line((struct lister *)(void *)replay, 0, &text);
+    print_line((struct lister *)(void *)replay,
+               (struct event){is_restore ? "restore" : "sync", 0, keys}, &text);
 }
 
 static void run_listed(struct command_call *call) {
@@ -135,7 +149,7 @@ static struct command_registry *create_registry(struct lister *lister,
 static void on_shard_entry(struct export_replay *replay) {
     struct lister *lister = (struct lister *)(void *)replay;
     const struct complete_cut *cut = &storages_cuts(replay_storages(replay->replay))->restore_point;
-    if (cut_id_equal(cut->id, lister->last_cut)) return;
+    if (replay->options->lists_fields || cut_id_equal(cut->id, lister->last_cut)) return;
     char id[CUT_ID_SIZE];
     cut_id_format(cut->id, id);
     printf("%s  --restore-point %s  CLUSTER BACKUP\n", time_text_of(cut->wall_ms).text, id);
@@ -146,6 +160,7 @@ static void on_shard_entry(struct export_replay *replay) {
 /* --- periods ---------------------------------------------------------------------------------- */
 
 static void print_boundary(const struct export_replay *replay, const char *text) {
+    if (replay->options->lists_fields) return;
     printf("%s  --until-index %" PRIu64 "  %s\n", time_text_of(export_replay_time_ms(replay)).text,
            replay_position(replay->replay).index, text);
     fflush(stdout);
@@ -193,7 +208,7 @@ bool export_list(const struct export_source *source, const struct export_options
     if (!has_period)
         buffer_append_format(problem, "it has no usable snapshot, and its Raft log does not start "
                                       "from the beginning: use another node's directory");
-    else if (lister.found == 0)
+    else if (lister.found == 0 && !options->lists_fields)
         printf("%s no FLUSHALL, FLUSHDB or SWAPDB\n",
                is_whole ? "The history has" : "Not all of the history could be read. The rest has");
     return has_period;

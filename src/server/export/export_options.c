@@ -13,6 +13,7 @@ enum option {
     OPTION_RESTORE_POINT,
     OPTION_SKIP,
     OPTION_LIST,
+    OPTION_FIELDS,
     OPTION_RECOVER,
     OPTION_CONFIRM,
     OPTION_COUNT
@@ -23,6 +24,7 @@ static const char *const option_names[OPTION_COUNT] = {
     [OPTION_BEFORE] = "--before",   [OPTION_SKIP] = "--skip",
     [OPTION_LIST] = "--list",       [OPTION_RECOVER] = "--recover",
     [OPTION_CONFIRM] = "--confirm", [OPTION_RESTORE_POINT] = "--restore-point",
+    [OPTION_FIELDS] = "--fields",
 };
 
 bool export_is_requested(int count, char **arguments) {
@@ -41,7 +43,8 @@ static bool collect(int count, char **arguments, const char *values[OPTION_COUNT
         while (option < OPTION_COUNT && strcmp(arguments[i], option_names[option]) != 0)
             option++;
         const char *name = arguments[i];
-        bool is_switch = option == OPTION_LIST || option == OPTION_RECOVER;
+        bool is_switch =
+            option == OPTION_LIST || option == OPTION_FIELDS || option == OPTION_RECOVER;
         const char *value = is_switch ? "yes" : ++i < count ? arguments[i] : "";
         const char *problem = NULL;
         if (option == OPTION_COUNT)
@@ -124,6 +127,7 @@ bool export_options_parse(int count, char **arguments, struct export_options *op
     *options = (struct export_options){.directory = values[OPTION_DIR],
                                        .file = values[OPTION_EXPORT],
                                        .lists = values[OPTION_LIST] != NULL,
+                                       .lists_fields = values[OPTION_FIELDS] != NULL,
                                        .recovers = values[OPTION_RECOVER] != NULL,
                                        .confirmed_index = UINT64_MAX,
                                        .until_index = UINT64_MAX,
@@ -131,6 +135,7 @@ bool export_options_parse(int count, char **arguments, struct export_options *op
     const char *time = values[OPTION_UNTIL], *index = values[OPTION_UNTIL_INDEX];
     const char *before = values[OPTION_BEFORE], *problem = parse_recovery(values, options);
     if (problem == NULL) problem = parse_restore_point(values, options);
+    if (options->lists_fields && !options->lists) problem = "--fields requires --list";
     if (problem != NULL) {
         buffer_append_format(error, "%s", problem);
         return false;

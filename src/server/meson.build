@@ -195,6 +195,7 @@ server_sources = files(
   'history/catalog.c',
   'history/catalog_scan.c',
   'history/history.c',
+  'history/restore_hold.c',
   'history/retention.c',
   'http/charts.c',
   'http/http.c',

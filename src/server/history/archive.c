@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "src/server/disk/own_files.h"
+#include "src/server/history/restore_hold.h"
 #include "src/server/os/clock.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/os/file_access.h"
@@ -37,9 +38,11 @@ static bool link_durably(const char *name, const char *path) {
     return file_sync_directory(HISTORY_DIRECTORY);
 }
 
-void archive_add(struct archive *archive, const char *name) {
+void archive_add(struct archive *archive, const char *name, uint64_t before_index) {
     char path[HISTORY_PATH_SIZE];
-    if (!catalog_retained_path(&archive->identity, name, path) || link_durably(name, path)) return;
+    if (!catalog_retained_path(&archive->identity, name, before_index, path) ||
+        link_durably(name, path))
+        return;
     if (may_warn(&archive->link_warned_us))
         log_line(archive->log, LOG_LEVEL_WARNING,
                  "Can't keep %s in " HISTORY_DIRECTORY ": %s. The history will be incomplete. It "
@@ -141,6 +144,7 @@ bool archive_delete(struct archive *archive, bool is_urgent) {
         if (catalog_is_retained_name(entry->d_name))
             had_files |= delete_file(entry->d_name, is_urgent);
     if (directory != NULL) closedir(directory);
+    restore_hold_remove();
     (void)rmdir(HISTORY_DIRECTORY);
     if (had_files && is_urgent) warn_of_loss(archive, "the disk is full");
     (void)rescan(archive);

@@ -19,8 +19,9 @@ struct archive {
     uint64_t link_warned_us, scan_warned_us, trim_warned_us;
 };
 
-/* Retains the live file `name`, if it is a snapshot or a segment with records. */
-void archive_add(struct archive *archive, const char *name);
+/* Retains the live file `name`, if it is a snapshot or a segment with records, and begins before
+ * that index. */
+void archive_add(struct archive *archive, const char *name, uint64_t before_index);
 /* Deletes what exceeds the limits, and what takes space that the node needs: `needed` bytes and a
  * margin. */
 void archive_trim(struct archive *archive, struct retention_limits limits, uint64_t needed);

@@ -149,7 +149,7 @@ static int open_regular(int directory, struct history_file *file) {
     return fd;
 }
 
-bool catalog_retained_path(const struct identity *identity, const char *name,
+bool catalog_retained_path(const struct identity *identity, const char *name, uint64_t before_index,
                            char path[HISTORY_PATH_SIZE]) {
     struct history_file file;
     int fd = file_of_name(name, true, &file) ? open_regular(AT_FDCWD, &file) : -1;
@@ -161,7 +161,7 @@ bool catalog_retained_path(const struct identity *identity, const char *name,
     else
         snprintf(path, HISTORY_PATH_SIZE,
                  HISTORY_DIRECTORY "/" SNAPSHOT_PREFIX "%010" PRIu64 ".rdb", file.index);
-    return file.is_usable;
+    return file.is_usable && file.index < before_index;
 }
 
 /* --- directories ------------------------------------------------------------------------------ */

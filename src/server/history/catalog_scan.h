@@ -23,8 +23,9 @@ bool catalog_scan(struct catalog *catalog, const struct catalog_scan_options *op
 /* Closes the files that the scan kept open. */
 void catalog_close_files(struct catalog *catalog);
 
-/* The path under which the live file `name` is retained. False if it is not worth keeping. */
-bool catalog_retained_path(const struct identity *identity, const char *name,
+/* The path under which the live file `name` is retained. False if it is not worth keeping, or
+ * begins at or after `before_index`. */
+bool catalog_retained_path(const struct identity *identity, const char *name, uint64_t before_index,
                            char path[HISTORY_PATH_SIZE]) MUST_USE;
 /* Whether a file in HISTORY_DIRECTORY with this name belongs to the history. */
 bool catalog_is_retained_name(const char *name);

@@ -9,7 +9,10 @@
 #include "base/memory.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/history/archive.h"
+#include "src/server/history/restore_hold.h"
 #include "src/server/os/thread.h"
+#include "storages/core/keyspace/storages.h"
+#include "storages/core/structures/restore_state.h"
 
 enum { SPACE_CHECK_NS = 50 * 1000 * 1000, TRIM_US = 1000 * 1000 };
 
@@ -17,8 +20,9 @@ enum history_mode {
     HISTORY_OFF, /* the files are deleted */
     HISTORY_ON,
     /* The node started with files but without the directive, perhaps because CONFIG SET was not
-     * followed by CONFIG REWRITE. Nothing is added and nothing expires. */
+     * followed by CONFIG REWRITE. Only a restore adds files, and nothing expires. */
     HISTORY_INHERITED,
+    HISTORY_HELD, /* the directive is off, but a restore has begun: see restore_hold.h */
 };
 
 struct history {
@@ -27,15 +31,19 @@ struct history {
     bool has_looked, has_thread;
     pthread_t thread;
     uint64_t snapshots_failed;
+    uint64_t restore_id; /* the latest one that was seen */
 
     /* From the event loop. `is_started` publishes the archive's identity. */
     _Atomic bool is_started, ends, is_disk_full;
     _Atomic enum history_mode mode;
     _Atomic int64_t now_ms, duration_ms;
     _Atomic uint64_t bytes_max, needed;
+    _Atomic uint64_t hold_index; /* a struct restore_hold; this field is written last */
+    _Atomic int64_t hold_first_ms, hold_last_ms;
 
     /* To the event loop. */
     _Atomic uint64_t since_s, first_index, bytes, gaps;
+    _Atomic uint64_t stored_hold_index; /* 0: the hold has no file */
 
     pthread_mutex_t lock; /* of the rest */
     struct buffer pinned;
@@ -47,6 +55,8 @@ struct history {
 static void publish(struct history *history) {
     struct history_summary summary = history->archive.summary;
     if (history->mode == HISTORY_OFF) summary = (struct history_summary){0};
+    /* A hold ends in a gap by design, which must not look like a faulty history. */
+    if (history->mode == HISTORY_HELD) summary = (struct history_summary){.bytes = summary.bytes};
     history->since_s =
         summary.first_wall_ms > 0 ? ((uint64_t)summary.first_wall_ms + 999) / 1000 : 0;
     history->first_index = summary.first_index;
@@ -57,8 +67,14 @@ static void publish(struct history *history) {
 static void trim(struct history *history, uint64_t more_needed) {
     /* For an inherited history: nothing expires, and no snapshot is thinned out. */
     struct retention_limits limits = {.now_ms = -1, .bytes = UINT64_MAX};
-    if (history->mode == HISTORY_ON)
-        limits = (struct retention_limits){history->now_ms, history->duration_ms,
+    enum history_mode mode = history->mode;
+    if (mode == HISTORY_HELD) limits.bytes = history->bytes_max;
+    /* Each restore prolongs a hold, so the files of the earlier ones must expire meanwhile. */
+    bool is_prolonged =
+        mode == HISTORY_HELD && history->now_ms - history->hold_first_ms >= RESTORE_HOLD_MS;
+    if (mode == HISTORY_ON || is_prolonged)
+        limits = (struct retention_limits){history->now_ms,
+                                           is_prolonged ? RESTORE_HOLD_MS : history->duration_ms,
                                            history->bytes_max, buffer_bytes(&history->pinned)};
     archive_trim(&history->archive, limits, history->needed + more_needed);
     publish(history);
@@ -66,8 +82,19 @@ static void trim(struct history *history, uint64_t more_needed) {
 
 static bool delete_all(struct history *history, bool is_urgent) {
     bool had_files = archive_delete(&history->archive, is_urgent);
+    history->stored_hold_index = 0;
     publish(history);
     return had_files;
+}
+
+/* Without this file, the next start would keep the held files indefinitely. */
+static bool store_hold(struct history *history) {
+    struct restore_hold hold = {.index = history->hold_index};
+    hold.first_ms = history->hold_first_ms;
+    hold.last_ms = history->hold_last_ms;
+    if (hold.index != 0 && hold.index != history->stored_hold_index && restore_hold_store(&hold))
+        history->stored_hold_index = hold.index;
+    return history->stored_hold_index != 0;
 }
 
 /* --- the disk's file thread ------------------------------------------------------------------- */
@@ -78,9 +105,13 @@ static bool is_active(const struct history *history) {
 
 static void on_release(void *context, const char *name) {
     struct history *history = context;
-    if (!history->is_started || history->mode != HISTORY_ON) return;
+    if (!is_active(history)) return;
     pthread_mutex_lock(&history->lock);
-    if (history->mode == HISTORY_ON) archive_add(&history->archive, name);
+    enum history_mode mode = history->mode;
+    if (mode == HISTORY_ON)
+        archive_add(&history->archive, name, UINT64_MAX);
+    else if (mode == HISTORY_INHERITED || (mode == HISTORY_HELD && store_hold(history)))
+        archive_add(&history->archive, name, history->hold_index);
     pthread_mutex_unlock(&history->lock);
 }
 
@@ -113,10 +144,13 @@ static void *run(void *argument) {
     while (!history->ends) {
         pthread_mutex_lock(&history->lock);
         enum history_mode mode = history->mode;
+        if (mode == HISTORY_ON && atomic_exchange(&history->stored_hold_index, 0) != 0)
+            restore_hold_remove(); /* Its files now belong to the history. */
         if (atomic_exchange(&history->is_disk_full, false)) {
             (void)delete_all(history, true);
         } else if (mode == HISTORY_OFF) {
-            if (last_mode != HISTORY_OFF) (void)delete_all(history, false);
+            if (last_mode != HISTORY_OFF || history->stored_hold_index != 0)
+                (void)delete_all(history, false);
         } else if (mode != last_mode || clock_us() - trimmed_us >= TRIM_US ||
                    archive_is_in_the_way(&history->archive, history->needed)) {
             trim(history, 0);
@@ -159,12 +193,49 @@ void history_destroy(struct history *history) {
     memory_release(history);
 }
 
+static void set_hold(struct history *history, struct restore_hold hold) {
+    history->hold_first_ms = hold.first_ms;
+    history->hold_last_ms = hold.last_ms;
+    history->hold_index = hold.index;
+}
+
+/* While the log is being read, log time is behind, so nothing expires early. */
+static int64_t log_time_ms(struct replica *replica) {
+    return replica_state(replica) == REPLICA_RUNNING ? replica_log_ms(replica) : 0;
+}
+
+/* A restore needs a hold only until a snapshot covers its BEGIN. This runs before each snapshot. */
+static void update_hold(struct history *history, bool is_needed) {
+    struct replica *replica = history->server->replica;
+    if (replica_state(replica) != REPLICA_RUNNING || replica_is_witness(replica)) return;
+    uint64_t id = storages_restore_state(replica_storages(replica))->id;
+    int64_t now_ms = log_time_ms(replica);
+    if (id > history->restore_id) {
+        history->restore_id = id;
+        int64_t first_ms = history->hold_index == 0 ? now_ms : history->hold_first_ms;
+        if (id > replica_snapshot_status(replica).position.index)
+            set_hold(history, (struct restore_hold){id, first_ms, now_ms});
+    }
+    if (!is_needed || replica_is_erasing(replica) ||
+        now_ms - history->hold_last_ms >= RESTORE_HOLD_MS)
+        history->hold_index = 0;
+}
+
 static enum history_mode wanted_mode(struct history *history, int64_t duration_ms) {
-    bool is_first = !history->has_looked && !config_is_memory_only(&history->server->config);
+    bool has_files = !config_is_memory_only(&history->server->config);
+    bool is_first = !history->has_looked && has_files, was_held = false;
     history->has_looked = true;
+    if (is_first) {
+        set_hold(history, restore_hold_load());
+        history->restore_id = history->stored_hold_index = history->hold_index;
+        was_held = history->hold_index != 0;
+    }
+    if (has_files) update_hold(history, duration_ms == 0);
     if (duration_ms > 0) return HISTORY_ON;
     if (history->mode == HISTORY_INHERITED) return HISTORY_INHERITED;
-    if (!is_first || access(HISTORY_DIRECTORY, F_OK) != 0) return HISTORY_OFF;
+    if (was_held) return HISTORY_HELD; /* starts the thread, which deletes an expired one */
+    if (!is_first || access(HISTORY_DIRECTORY, F_OK) != 0)
+        return history->hold_index != 0 ? HISTORY_HELD : HISTORY_OFF;
     log_line(&history->server->log, LOG_LEVEL_WARNING,
              "raft-history is off, but %s/" HISTORY_DIRECTORY " exists. Its files are kept while "
              "there is space: set raft-history, or delete the directory",
@@ -201,13 +272,16 @@ void history_update(struct history *history) {
     CHECK(time_text_parse_duration(CONFIG_BYTES(&server->config, RAFT_HISTORY), &duration_ms));
     enum history_mode mode = wanted_mode(history, duration_ms);
     if (mode != HISTORY_OFF) {
-        /* While the log is being read, log time is behind, so nothing expires early. */
-        bool runs = replica_state(server->replica) == REPLICA_RUNNING;
-        history->now_ms = runs ? replica_log_ms(server->replica) : 0;
+        history->now_ms = log_time_ms(server->replica);
         history->duration_ms = duration_ms;
         history->bytes_max = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_HISTORY_MAX_SIZE);
         note_space(history);
     }
+    if (mode == HISTORY_HELD && history->mode != HISTORY_HELD)
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "The Raft log from before the restore stays in %s/" HISTORY_DIRECTORY
+                 " for 24 hours. BGREWRITEAOF deletes it",
+                 server->directory);
     history->mode = mode;
     if (mode == HISTORY_OFF || history->has_thread) return;
     if (!history->is_started) history->archive.identity = server->identity;
@@ -219,8 +293,19 @@ bool history_is_on(const struct history *history) {
     return history->mode == HISTORY_ON;
 }
 
+bool history_is_ending_hold(const struct history *history) {
+    return history->mode == HISTORY_OFF && history->stored_hold_index != 0;
+}
+
+static uint64_t hold_end_s(const struct history *history) {
+    if (history->mode != HISTORY_HELD) return 0;
+    int64_t offset_ms = storages_offset_ms(replica_storages(history->server->replica));
+    return (uint64_t)(history->hold_last_ms + RESTORE_HOLD_MS + offset_ms) / 1000;
+}
+
 struct history_figures history_figures(const struct history *history) {
     return (struct history_figures){.since_s = history->since_s,
+                                    .held_until_s = hold_end_s(history),
                                     .first_index = history->first_index,
                                     .bytes = history->bytes,
                                     .gaps = history->gaps};

@@ -20,10 +20,13 @@ void history_pin_snapshot(struct history *history, uint64_t index);
 void history_update(struct history *history);
 
 bool history_is_on(const struct history *history);
+/* Whether the files that were kept for a restore (restore_hold.h) are about to be deleted. */
+bool history_is_ending_hold(const struct history *history);
 
-/* All zero without a history. */
+/* All zero without a history. A hold has only `bytes` and `held_until_s`. */
 struct history_figures {
-    uint64_t since_s; /* the earliest Unix time that can be restored, rounded up */
+    uint64_t since_s;      /* the earliest Unix time that can be restored, rounded up */
+    uint64_t held_until_s; /* Unix time */
     uint64_t first_index, bytes, gaps;
 };
 struct history_figures history_figures(const struct history *history);

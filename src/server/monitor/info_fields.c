@@ -1221,6 +1221,7 @@ DEFINE_NUMBER(raft_history_since, history_figures(facts->server->history).since_
 DEFINE_NUMBER(raft_history_first_index, history_figures(facts->server->history).first_index)
 DEFINE_NUMBER(raft_history_bytes, history_figures(facts->server->history).bytes)
 DEFINE_NUMBER(raft_history_gaps, history_figures(facts->server->history).gaps)
+DEFINE_NUMBER(raft_history_held_until, history_figures(facts->server->history).held_until_s)
 
 static void print_transfer(const struct info_facts *facts, struct buffer *out) {
     static const char *const names[] = {
@@ -1335,6 +1336,7 @@ static const struct info_field raft_fields[] = {
     NUMBER("raft_history_first_index", raft_history_first_index),
     NUMBER("raft_history_bytes", raft_history_bytes),
     NUMBER("raft_history_gaps", raft_history_gaps),
+    NUMBER("raft_history_held_until", raft_history_held_until),
     LINES(print_transfer),
     LINES(print_catch_ups),
     NUMBER("raft_paced_successor", paced_successor),

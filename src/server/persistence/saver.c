@@ -534,7 +534,8 @@ bool saver_is_saving(const struct saver *saver) {
 
 bool saver_is_erasing(const struct saver *saver) {
     return replica_is_erasing(saver->server->replica) ||
-           graph_files_are_erasing(saver->server->graph_files);
+           graph_files_are_erasing(saver->server->graph_files) ||
+           history_is_ending_hold(saver->server->history);
 }
 
 bool saver_is_rewriting(const struct saver *saver) {

@@ -9,6 +9,7 @@ import random
 import re
 import shlex
 import shutil
+import struct
 import subprocess
 import threading
 import time
@@ -295,6 +296,61 @@ def test_limits_and_corruption():
         client.ask("CONFIG SET raft-history 0")
         await_fact(lambda: len(retained(node.directory)) == 1, "turning it off deletes the history")
         await_fact(lambda: figure(client, "raft_history_since") == 0, "and resets INFO")
+
+
+def restore_own_dump(node):
+    """With a snapshot after BEGIN, as for a safety backup, and more of them later."""
+    data = pathlib.Path(node.directory, "dump.rdb").read_bytes()
+    with Connection(node) as client:
+        restore_id = client.do("RAFT", "RESTORE", "BEGIN", len(data))
+        client.ask("RAFT SNAPSHOT")
+        expect(client.do("RAFT", "RESTORE", "DATA", restore_id, 0, data), "+OK", "the restore")
+    compact(node)
+
+
+def age_hold(node, *hours):
+    """Moves the first and the latest restore of the hold into the past."""
+    node.kill()
+    path = pathlib.Path(node.directory, "raft-history/restore-hold")
+    index, *times = struct.unpack("Qqq", path.read_bytes())
+    path.write_bytes(struct.pack("Qqq", index, *(ms - count * 3600000 for ms, count in zip(times, hours))))
+    return restart(node)
+
+
+def test_restore_holds_the_log_before_it():
+    with nodes.Cluster(build.SERVER, 1, ["--raft-log-retain", "0"]) as (node,):
+        client, folder = Connection(node), pathlib.Path(node.directory, "raft-history")
+        add_key(client, 0)
+        client.ask("SAVE")
+        index = add_key(client, 1)
+        client.ask("FLUSHALL")
+        expect([folder.exists(), figure(client, "raft_history_held_until")], [False, 0], "before a restore")
+        restore_own_dump(node)
+        files = retained(node.directory)
+        compact(node)
+        client = age_hold(node, 23, 23)
+        expect([exported_keys(node.directory, "--until-index", index), retained(node.directory)], [2, files],
+               "the earlier data after 23 hours, without any later file")
+        check(0 < figure(client, "raft_history_held_until") - time.time() <= 3601, "INFO shows the end")
+        check("raft-history is off, but" not in node.log(), "no warning")
+        expect(client.info_fields("raft_history_since", "raft_history_gaps"), ["0", "0"], "the history is still off")
+        client = age_hold(node, 1, 1)
+        await_fact(lambda: not folder.exists(), "the hold expires")
+
+        restore_own_dump(node)
+        check(retained(node.directory, "log-*"), "another hold")
+        client.ask("BGREWRITEAOF")
+        await_fact(lambda: client.info("aof_rewrite_in_progress") == "0", "the erasure ends")
+        check(not folder.exists(), "it covers the hold")
+
+        restore_own_dump(node)
+        client.ask("CONFIG SET raft-history 1h")
+        await_fact(lambda: not retained(node.directory, "restore-hold"), "the history takes the files over")
+        client = restart(node)
+        check("raft-history is off, but" in node.log(), "so they no longer expire")
+        index = add_key(client, 2)
+        restore_own_dump(node)
+        expect(exported_keys(node.directory, "--until-index", index), 2, "a restore adds to a frozen history")
 
 
 def test_gap():

@@ -11,8 +11,9 @@ admin_core_lib = static_library('admin_core',
   'core/text.c',
   'core/verdict.c',
   'core/view.c',
+  'core/wait.c',
   include_directories: root, override_options: cold_options)
-admin_core = declare_dependency(link_with: admin_core_lib, dependencies: base)
+admin_core = declare_dependency(link_with: admin_core_lib, dependencies: [base, health])
 
 admin_dependencies = [admin_core, hiredis, openssl, threads]
 admin = declare_dependency(dependencies: admin_dependencies, link_with: static_library('admin',

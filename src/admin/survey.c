@@ -31,7 +31,7 @@ static const char *const *const requests[] = {
     [KEYSPACE] = WORDS("INFO", "keyspace"),
     [CLUSTER_NODES] = WORDS("CLUSTER", "NODES"),
     [REBALANCE] = WORDS("CLUSTER", "REBALANCE", "STATUS"),
-    [PROBE] = WORDS("PING"),
+    [PROBE] = WORDS("RAFT", "HEALTH"),
 };
 
 struct visit {
@@ -140,14 +140,17 @@ static unsigned further_steps(const struct survey *survey, const struct answer *
 }
 
 /* A node that has no users yet holds a login back, but replies -LOADING to other requests. */
-static bool is_loading(const char *error) {
-    return strncmp(error, "LOADING ", 8) == 0;
-}
-
 static void record_failure(struct answer *answer, enum failure failure, const char *error) {
-    answer->failure = is_loading(error) ? FAILURE_STARTING : failure;
-    snprintf(answer->error, sizeof(answer->error), "%s",
-             is_loading(error) ? "it runs, but cannot check a login yet" : error);
+    struct bytes reason = bytes_of_text(error);
+    if (text_skip(&reason, "LOADING ")) {
+        failure = FAILURE_STARTING;
+        answer->awaits_bootstrap = text_skip(&reason, "bootstrapping");
+        error = answer->awaits_bootstrap        ? "it waits for the bootstrap"
+                : text_skip(&reason, "joining") ? "it has no data, and waits to be admitted"
+                                                : "it is starting, and cannot check a login yet";
+    }
+    answer->failure = failure;
+    snprintf(answer->error, sizeof(answer->error), "%s", error);
 }
 
 /* Only INFO and RAFT STATUS are needed. A quick survey goes on if the user may not run the latter.
@@ -165,7 +168,8 @@ static void handle(struct survey *survey, size_t index, enum step step, const re
     struct visit *visit = &survey->visits[index];
     bool is_error = reply->type == REDIS_REPLY_ERROR;
     if (step == PROBE) {
-        if (is_error && is_loading(reply->str)) record_failure(answer, FAILURE_REFUSED, reply->str);
+        if (is_error && strncmp(reply->str, "LOADING ", 8) == 0)
+            record_failure(answer, FAILURE_REFUSED, reply->str);
         return;
     }
     if (is_error)
@@ -352,7 +356,7 @@ struct address survey_data_node(const struct target *target, enum survey_choice 
 
 void survey_fail(const struct view *view) {
     static struct verdict verdict; /* reachable for a leak checker */
-    verdict = verdict_of(view);
+    verdict = verdict_of(view, terminal_options());
     const struct finding *worst = &verdict.findings[0];
     if (verdict.exit_status == 0)
         fail(formatted("connect to a data node, or run: %s", HAMOK("status")),

@@ -3,6 +3,7 @@
 #include "src/admin/core/copy.h"
 #include "src/admin/core/report.h"
 #include "src/admin/core/restore_plan.h"
+#include "src/admin/core/wait.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -32,10 +33,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     buffer_append(&answer->status, data, size);
     buffer_append(&answer->settings, data, size);
     buffer_append(&answer->cluster_nodes, data, size);
+    buffer_append(&answer->health, data, size);
+    buffer_append(&answer->keyspace, data, size);
+    buffer_append(&answer->rebalance, data, size);
     struct buffer routes = {0}, out = {0};
     answer_list_routes(answer, &routes);
     view_build(&view, 0);
-    struct verdict verdict = verdict_of(&view);
+    struct verdict verdict = verdict_of(&view, " --url x");
+    struct wait wait = {0};
+    for (int64_t now_ms = 0; now_ms < 20000; now_ms += 8000)
+        wait_look(&wait, &view, &verdict, now_ms);
+    wait_clear(&wait);
     report_text(&view, &verdict, &out);
     report_json(&view, &verdict, &out);
     for (size_t i = 0; i < out.size; i++)

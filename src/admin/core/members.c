@@ -36,7 +36,7 @@ bool members_works(const struct node *node) {
 bool members_is_lost(const struct node *node) {
     if (node->answer == NULL && node->state == NODE_NOT_READY) return true;
     return node->state == NODE_JOINING || node->state == NODE_BOOTSTRAPPING ||
-           node->state == NODE_DISK_STALLED || node->state >= NODE_DIVERGED;
+           node->state == NODE_DISK_STALLED || node->state >= NODE_DAMAGED;
 }
 
 int members_count_voters(const struct view *view, const struct node *except) {

@@ -6,81 +6,23 @@
 #include "base/memory.h"
 #include "src/admin/core/text.h"
 
-enum { CERTIFICATE_DAYS_MIN = 30 };
+enum { SEVERITY_UNKNOWN = HEALTH_SEVERITY_COUNT, SEVERITY_SPLIT, COMMAND_WORDS_MAX = 16 };
 
-#define RECOVERY "operate/disaster-recovery.md in the manual"
+#define TWO_CLUSTERS "operate/disaster-recovery.md#two-clusters-instead-of-one in the manual"
 
-static const struct {
-    int exit_status;
-    const char *health, *lead;
-} severities[] = {
-    [SEVERITY_HEALTHY] = {0, "healthy", "Healthy"},
-    [SEVERITY_FOLLOWING] = {0, "healthy", "Serving reads only"},
-    [SEVERITY_DEGRADED] = {1, "degraded", "Serving, but degraded"},
-    [SEVERITY_AT_RISK] = {1, "degraded", "Serving, but one more failure stops it"},
-    [SEVERITY_NO_WRITES] = {2, "not serving", "Refusing writes"},
-    [SEVERITY_SOME_KEYS] = {2, "not serving", "Not serving some keys"},
-    [SEVERITY_STOPPED] = {2, "not serving", "Not serving"},
-    [SEVERITY_UNKNOWN] = {2, "unknown", "Cannot ask the cluster"},
-    [SEVERITY_SPLIT] = {2, "not serving", "Split brain"},
+struct judge {
+    const struct view *view;
+    const char *options;
+    struct verdict verdict;
 };
 
-/* `text` follows the node's name, and %s in `next` is that name. */
-static const struct {
-    const char *name, *text, *next;
-    bool is_replaceable;
-} states[] = {
-    [NODE_UP] = {"up"},
-    [NODE_SAVE_FAILED] = {"cannot save", "cannot write snapshots",
-                          "check the disk and the server log of %s"},
-    [NODE_LAGGING] = {"lagging", "is far behind the leader",
-                      "if this lasts, check the network, disk and CPU of %s"},
-    [NODE_LEARNING] = {"catching up", "is catching up, and does not vote yet",
-                       "wait. If this lasts, read the server log of %s"},
-    [NODE_STUCK] = {"not gaining", "does not vote yet, and shows no progress in catching up",
-                    "if this lasts, reduce the writes, or check the network, disk and CPU of %s"},
-    [NODE_NOT_READY] = {"not ready", "runs, but does not work with a leader",
-                        "check the network between %s and the others, including port + 10000"},
-    [NODE_DISK_FULL] = {"disk full", "has a full disk",
-                        "free space on %s, or enlarge its volume. Do not delete Raft log files"},
-    [NODE_DISK_STALLED] = {"disk stalled", "has a disk that does not respond",
-                           "check the volume of %s", true},
-    [NODE_BOOTSTRAPPING] = {"bootstrapping", "waits for the bootstrap",
-                            "start all nodes. If this lasts, read the server log of %s"},
-    [NODE_JOINING] = {"joining", "waits to be admitted", "run: hamok add %s"},
-    [NODE_LOADING] = {"loading", "is loading its data", "wait until %s has finished"},
-    [NODE_REPAIRING] = {"repairing", "is repairing corrupt data, and does not vote",
-                        "keep the other nodes running, and then check the disk of %s"},
-    [NODE_HALTED] = {"halted", "is halted at a command that crashes it",
-                     "if %s stays halted, see \"Crashing commands\" in " RECOVERY},
-    [NODE_DIVERGED] = {"diverged", "has diverged from the other nodes",
-                       "keep the data directory of %s, and see \"Diverged node\" in " RECOVERY,
-                       true},
-    [NODE_DAMAGED] = {"damaged", "has stopped participating",
-                      "keep the data directory of %s, and see " RECOVERY, true},
-    [NODE_CONFLICT] =
-        {"conflict", "does not serve, because it conflicts with another cluster",
-         "run RAFT STATUS on %s, and see \"Two clusters instead of one\" in " RECOVERY},
-    [NODE_REMOVED] = {"removed", "was removed from its cluster",
-                      "stop %s, and connect to a remaining member"},
-    [NODE_DOWN] = {"down", "is down", "start %s", true},
-    [NODE_UNKNOWN] = {"unknown"},
-};
+/* --- Findings --------------------------------------------------------------------------------- */
 
-/* Returns the finding's `next`, which is valid until another one is added. */
-PRINTF_LIKE(3, 4)
-static char *add(struct verdict *verdict, enum severity severity, const char *format, ...) {
-    size_t at = verdict->count++;
-    verdict->findings = memory_resize(verdict->findings, verdict->count * sizeof(struct finding));
-    for (; at > 0 && verdict->findings[at - 1].severity < severity; at--)
-        verdict->findings[at] = verdict->findings[at - 1];
-    struct finding *finding = &verdict->findings[at];
-    *finding = (struct finding){.severity = severity};
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(finding->text, sizeof(finding->text), format, arguments);
-    va_end(arguments);
-    return finding->next;
+static const struct health_severity_row *severity_row(int severity) {
+    static const struct health_severity_row own[] = {{"unknown", "Cannot ask the cluster", 2},
+                                                     {"split", "Split brain", 2}};
+    return severity < SEVERITY_UNKNOWN ? &health_severities[severity]
+                                       : &own[severity - SEVERITY_UNKNOWN];
 }
 
 PRINTF_LIKE(2, 3) static void append(char text[static FINDING_SIZE], const char *format, ...) {
@@ -91,257 +33,462 @@ PRINTF_LIKE(2, 3) static void append(char text[static FINDING_SIZE], const char 
     va_end(arguments);
 }
 
-/* --- A shard's voters ------------------------------------------------------------------------- */
+/* The result is valid until another finding is added. */
+static struct finding *insert(struct verdict *verdict, const struct finding *finding) {
+    size_t at = verdict->count++;
+    verdict->findings = memory_resize(verdict->findings, verdict->count * sizeof(*finding));
+    for (; at > 0 && verdict->findings[at - 1].severity < finding->severity; at--)
+        verdict->findings[at] = verdict->findings[at - 1];
+    verdict->findings[at] = *finding;
+    return &verdict->findings[at];
+}
+
+PRINTF_LIKE(4, 5)
+static struct finding *add(struct judge *judge, int severity, const char *code, const char *format,
+                           ...) {
+    struct finding finding = {.severity = severity, .code = bytes_of_text(code)};
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(finding.text, sizeof(finding.text), format, arguments);
+    va_end(arguments);
+    return insert(&judge->verdict, &finding);
+}
+
+static const struct finding *state_finding(const struct verdict *verdict, const struct node *node) {
+    for (size_t i = 0; i < verdict->count; i++)
+        if (verdict->findings[i].node == node && verdict->findings[i].state.size > 0)
+            return &verdict->findings[i];
+    return NULL;
+}
+
+/* --- A shard's voters, as far as we reach them ------------------------------------------------ */
 
 static bool works(const struct node *node) {
     return node->state <= NODE_LAGGING;
 }
 
 struct census {
-    int voters, working, working_data, down, data, full_disks;
-    int explained; /* nodes whose state is a reason why the shard does not serve */
+    const struct shard *shard;
+    const struct node *nodes, *end;
+    bool lacks_quorum;
     int tolerated; /* further failures, whichever nodes they hit */
-    char down_names[FINDING_SIZE];
+    int outage;    /* the severity if the shard does not serve */
 };
 
-static struct census count_voters(const struct view *view, const struct shard *shard) {
-    struct census census = {0};
-    const struct node *nodes = &view->nodes[shard->first];
-    for (const struct node *node = nodes; node < nodes + shard->count; node++) {
+static int outage_severity(const struct view *view, const struct shard *shard) {
+    for (const struct shard *other = view->shards; other < view->shards + view->shard_count;
+         other++)
+        if (other != shard && other->serves && other->slots > 0)
+            return shard->slots > 0 ? HEALTH_SEVERITY_SOME_KEYS : HEALTH_SEVERITY_DEGRADED;
+    return HEALTH_SEVERITY_STOPPED;
+}
+
+static struct census take_census(const struct view *view, const struct shard *shard) {
+    const struct node *nodes = &view->nodes[shard->first], *end = nodes + shard->count;
+    int voters = 0, working = 0, working_data = 0, down = 0;
+    for (const struct node *node = nodes; node < end; node++) {
         if (!node->is_voter) continue;
-        census.voters++;
-        census.working += works(node);
-        census.working_data += works(node) && !node->is_witness;
-        census.down += node->state == NODE_DOWN;
-        census.data += !node->is_witness && node->state != NODE_DOWN;
-        census.full_disks += !node->is_witness && node->state == NODE_DISK_FULL;
-        census.explained += node->state > NODE_NOT_READY && node->state < NODE_DOWN;
+        voters++;
+        working += works(node);
+        working_data += works(node) && !node->is_witness;
+        down += node->state == NODE_DOWN;
     }
-    int left = census.down;
-    for (const struct node *node = nodes; left > 0; node++) {
-        if (!node->is_voter || node->state != NODE_DOWN) continue;
-        left--;
-        append(census.down_names, "%s%s", node->name, left > 1 ? ", " : left == 1 ? " and " : "");
-    }
-    int spare = census.working - (census.voters / 2 + 1);
-    census.tolerated = spare < census.working_data - 1 ? spare : census.working_data - 1;
-    return census;
+    int spare = working - (voters / 2 + 1);
+    return (struct census){.shard = shard,
+                           .nodes = nodes,
+                           .end = end,
+                           .lacks_quorum = down > 0 && 2 * down >= voters,
+                           .tolerated = spare < working_data - 1 ? spare : working_data - 1,
+                           .outage = outage_severity(view, shard)};
 }
 
-/* The severity of an outage of this shard. */
-static enum severity outage(const struct view *view, const struct shard *shard) {
-    if (view->shard_count == 1) return SEVERITY_STOPPED;
-    for (size_t i = 0; i < view->shard_count; i++)
-        if (view->shards[i].serves && view->shards[i].slots > 0)
-            return shard->slots > 0 ? SEVERITY_SOME_KEYS : SEVERITY_DEGRADED;
-    return SEVERITY_STOPPED;
+/* What it means for clients that this member does not work. */
+static int member_severity(const struct census *census, const struct node *node) {
+    if (!node->is_voter || works(node)) return HEALTH_SEVERITY_DEGRADED;
+    if (!census->shard->serves)
+        return node->state == NODE_DOWN ? HEALTH_SEVERITY_DEGRADED : census->outage;
+    return census->tolerated <= 0 ? HEALTH_SEVERITY_AT_RISK : HEALTH_SEVERITY_DEGRADED;
 }
 
-static void judge_state(struct verdict *verdict, const struct view *view, const struct node *node,
-                        enum severity severity) {
-    if (states[node->state].text == NULL) return;
-    char *next = add(verdict, severity, "%s %s%s%.*s%s", node->name, states[node->state].text,
-                     node->trouble.size > 0 ? " (" : "", SPAN(node->trouble),
-                     node->trouble.size > 0 ? ")" : "");
-    append(next, states[node->state].next, node->name);
-    if (!states[node->state].is_replaceable || view->shard_count > 1 || !view->shards[0].serves)
-        return;
-    if (node->is_voter)
-        append(next, ", or run: hamok add NEW%s --replace %s", node->is_witness ? " --witness" : "",
-               node->name);
-    else
-        append(next, ", or run: hamok remove %s", node->name);
-}
+/* --- The nodes' findings ---------------------------------------------------------------------- */
 
-static void judge_outage(struct verdict *verdict, const struct view *view,
-                         const struct shard *shard, const struct census *census) {
-    enum severity severity = outage(view, shard);
-    bool lacks_quorum = census->down > 0 && 2 * census->down >= census->voters;
-    if (lacks_quorum)
-        append(add(verdict, severity, "there is no quorum, because %s %s down", census->down_names,
-                   census->down == 1 ? "is" : "are"),
-               "start %s, or repair the network. If the data is lost, see \"Lost quorum\" in %s",
-               census->down_names, RECOVERY);
-    else if (census->explained == 0)
-        append(add(verdict, severity, "the group of %s has no working leader",
-                   view->nodes[shard->first].name),
-               "try again in a few seconds. If this lasts, check the network between the nodes, "
-               "including port + 10000, and their server logs");
-    for (size_t i = shard->first; i < shard->first + shard->count; i++) {
-        const struct node *node = &view->nodes[i];
-        if (node->state == NODE_NOT_READY || (node->state == NODE_DOWN && lacks_quorum)) continue;
-        bool is_cause = node->is_voter && node->state > NODE_NOT_READY && node->state != NODE_DOWN;
-        judge_state(verdict, view, node, is_cause ? severity : SEVERITY_DEGRADED);
-    }
-}
-
-static void judge_members(struct verdict *verdict, const struct view *view,
-                          const struct shard *shard, const struct census *census) {
-    for (size_t i = shard->first; i < shard->first + shard->count; i++) {
-        const struct node *node = &view->nodes[i];
-        enum severity severity = SEVERITY_DEGRADED;
-        if (node->is_voter && !works(node) && census->tolerated <= 0) severity = SEVERITY_AT_RISK;
-        if (node->state == NODE_DISK_FULL && census->full_disks == census->data)
-            severity = SEVERITY_NO_WRITES;
-        judge_state(verdict, view, node, severity);
-    }
-}
-
-/* --- Other subjects --------------------------------------------------------------------------- */
-
-static void judge_source(struct verdict *verdict, const struct answer *reporter) {
-    struct bytes state = answer_field(reporter, "source_state");
-    if (state.size == 0 || text_is(state, "none")) return;
-    char source[FINDING_SIZE] = "";
-    struct bytes host = answer_field(reporter, "master_host"),
-                 port = answer_field(reporter, "master_port"),
-                 error = answer_field(reporter, "source_error");
-    append(source, "Redis at %.*s:%.*s", SPAN(host), SPAN(port));
-    if (text_is(state, "streaming") && text_is(answer_field(reporter, "master_link_status"), "up"))
-        append(add(verdict, SEVERITY_FOLLOWING, "the cluster follows %s", source),
-               "to take over its writes, run: hamok cut-over");
-    else if (text_is(state, "loading"))
-        append(add(verdict, SEVERITY_STOPPED, "the cluster is loading the data of %s", source),
-               "wait. If this lasts, check that Redis, and source_error in INFO replication");
-    else if (!text_is(state, "streaming") && answer_number(reporter, "loading") == 1 &&
-             text_is(answer_field(reporter, "raft_state"), "up"))
-        append(add(verdict, SEVERITY_STOPPED,
-                   "a full sync from %s has deleted the data, and has not finished (%.*s)", source,
-                   SPAN(error)),
-               "remove that cause, or accept an empty database: hamok cli REPLICAOF NO ONE FORCE, "
-               "and then: hamok cut-over");
-    else
-        append(add(verdict, SEVERITY_NO_WRITES, "the cluster is not in sync with %s (%.*s%s%.*s)",
-                   source, SPAN(state), error.size > 0 ? ": " : "", SPAN(error)),
-               "check that Redis, and see \"If following stops\" in start/migrate-from-redis.md in "
-               "the "
-               "manual");
-}
-
-static void judge_restore(struct verdict *verdict, const struct answer *reporter) {
-    struct bytes state = answer_field(reporter, "restore_state");
-    if (state.size == 0 || text_is(state, "none")) return;
-    bool is_paused = text_is(state, "paused");
-    if (text_is(answer_field(reporter, "restore_result"), "running"))
-        append(add(verdict, is_paused ? SEVERITY_NO_WRITES : SEVERITY_STOPPED, "a restore is %s",
-                   is_paused ? "about to replace the data" : "loading its file"),
-               "wait until hamok restore has ended");
-    else
-        append(add(verdict, SEVERITY_STOPPED,
-                   "a restore has deleted the data, and has not finished (%.*s)",
-                   SPAN(answer_field(reporter, "restore_error"))),
-               "run: hamok restore FILE. For the earlier data, name the safety backup in the "
-               "directory hamok-restore");
-}
-
-static void judge_min_replicas(struct verdict *verdict, const struct node *leader) {
-    struct bytes settings = buffer_bytes(&leader->answer->settings);
-    int64_t possible = answer_number(leader->answer, "min_slaves_possible_slaves");
-    int64_t wanted = text_number(text_field(settings, "min-replicas-to-write"));
-    if (possible >= 0 && possible < wanted)
-        append(add(verdict, SEVERITY_NO_WRITES, "%s has fewer replicas than min-replicas-to-write",
-                   leader->name),
-               "add members, or run: hamok set min-replicas-to-write 0");
-}
-
-/* What the other shards report about a shard that serves. */
-static void judge_shard_line(struct verdict *verdict, const struct view *view,
-                             const struct shard *shard) {
-    struct bytes condition = text_part(shard->line, "condition");
-    const char *name = view->nodes[shard->first].name;
-    bool is_full = text_is(condition, "full");
-    if (text_is(text_part(shard->line, "reachable"), "0"))
-        append(add(verdict, SEVERITY_DEGRADED, "another shard cannot reach the shard of %s", name),
-               "if this lasts, check the network between the shards, including port + 10000");
-    if (shard->reporter == NULL && (is_full || text_is(condition, "degraded")))
-        append(add(verdict, is_full ? SEVERITY_NO_WRITES : SEVERITY_DEGRADED,
-                   "the shard of %s is %.*s", name, SPAN(condition)),
-               "run hamok status on a node of that shard");
-}
-
-/* Returns how many more failures it tolerates, or -1 if that is unknown. */
-static int judge_shard(struct verdict *verdict, const struct view *view, size_t index) {
-    const struct shard *shard = &view->shards[index];
-    const struct node *leader = view_leader(view, index);
-    struct census census = count_voters(view, shard);
-    if (!shard->serves) {
-        judge_outage(verdict, view, shard, &census);
-        return 0;
-    }
-    judge_shard_line(verdict, view, shard);
-    if (shard->reporter == NULL) return -1;
-    judge_members(verdict, view, shard, &census);
-    judge_source(verdict, shard->reporter);
-    judge_restore(verdict, shard->reporter);
-    if (leader != NULL) judge_min_replicas(verdict, leader);
-    return census.tolerated;
-}
-
-static void judge_resources(struct verdict *verdict, const struct node *node) {
-    if (node->is_memory_only)
-        add(verdict, SEVERITY_NOTE,
-            "%s keeps its data only in memory (raft-log no): a restart loses all unsaved data",
-            node->name);
-    if (node->answer != NULL && answer_number(node->answer, "promotion_pending") == 1)
-        append(
-            add(verdict, SEVERITY_DEGRADED, "%s refuses writes after REPLICAOF NO ONE", node->name),
-            "send it REPLICAOF with its own address, or remove it with hamok remove");
-    bool is_full = node->memory == MEMORY_FULL;
-    if (node->memory != MEMORY_OK)
-        append(add(verdict, is_full ? SEVERITY_NO_WRITES : SEVERITY_DEGRADED,
-                   "the memory of %s is %sfull", node->name, is_full ? "" : "nearly "),
-               "delete keys, or give the nodes more memory and raise maxmemory if it is set");
-    if (node->certificate_days >= 0 && node->certificate_days < CERTIFICATE_DAYS_MIN)
-        append(add(verdict, SEVERITY_DEGRADED, "a certificate of %s has %lld day%s left",
-                   node->name, (long long)node->certificate_days,
-                   node->certificate_days == 1 ? "" : "s"),
-               "renew the certificate or CA that the server log names. For a set-up of hamok-init, "
-               "run: hamok-init --renew");
-    if (node->outdated_copy != NULL)
-        add(verdict, SEVERITY_NOTE,
-            "The set-up's hamok.conf of %s has %s: do not copy it to the machine again", node->name,
-            node->outdated_copy);
-}
-
-/* A node that only we cannot reach does not harm the cluster. Without the answer of any data node,
- * however, its health is unknown. So is that of a shard that hangs, which the others notice late.
- */
-static void judge_access(struct verdict *verdict, const struct view *view) {
-    bool has_answer = false, has_data_answer = false, has_unasked = false;
-    for (size_t i = 0; i < view->node_count; i++) {
-        has_answer |= view->nodes[i].answer != NULL;
-        has_data_answer |= view->nodes[i].answer != NULL && !view->nodes[i].is_witness;
-        has_unasked |= view->nodes[i].failure == FAILURE_NOT_ASKED;
-    }
-    for (enum failure failure = FAILURE_LOGIN; failure > FAILURE_NOT_ASKED; failure--) {
-        for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
-            bool is_plainly_down = node->state == NODE_DOWN && failure < FAILURE_TLS;
-            if (node->failure != failure || is_plainly_down) continue;
-            bool is_unknown =
-                !has_answer || (!has_data_answer && node->state != NODE_DOWN) ||
-                (failure == FAILURE_TIMEOUT && view->shards[node->shard].reporter == NULL);
-            append(
-                add(verdict, is_unknown ? SEVERITY_UNKNOWN : SEVERITY_NOTE, "%s%s: %s", node->name,
-                    works(node) && !is_unknown ? " works in the cluster, but we cannot ask it" : "",
-                    node->error),
-                "%s", failure_advice(failure));
+/* A node calls itself "this node" until it knows the members. */
+static void append_named(char out[static FINDING_SIZE], struct bytes text, const char *name) {
+    while (text.size > 0) {
+        if (text_skip(&text, "this node")) {
+            append(out, "%s", name);
+        } else {
+            append(out, "%c", text.data[0]);
+            text = bytes_slice(text, 1, SIZE_MAX);
         }
     }
-    if (has_unasked)
-        add(verdict, SEVERITY_NOTE, "Some nodes are shown as the others see them; %s",
-            failure_advice(FAILURE_NOT_ASKED));
 }
 
-static struct bytes data_node_setting(const struct node *node, const char *name) {
-    return text_field(buffer_bytes(&node->answer->settings), name);
+static void append_command(char out[static FINDING_SIZE], struct bytes list, const char *options) {
+    char copy[FINDING_SIZE] = "", *rest = copy;
+    const char *words[COMMAND_WORDS_MAX + 1] = {0};
+    append(copy, "%.*s", SPAN(list));
+    for (size_t i = 0; i < COMMAND_WORDS_MAX; i++)
+        words[i] = strsep(&rest, "\t");
+    struct buffer command = {0};
+    bool is_ours = strcmp(words[0], "hamok") == 0;
+    if (is_ours) text_append_command(&command, words + 1, options);
+    for (size_t i = 0; !is_ours && words[i] != NULL; i++) {
+        if (i > 0) buffer_append_byte(&command, ' ');
+        text_append_word(&command, bytes_of_text(words[i]));
+    }
+    /* A command that is cut short could reach another cluster. */
+    if (strlen(out) + command.size < FINDING_SIZE) append(out, "%.*s", SPAN(command));
+    buffer_clear(&command);
+}
+
+static void read_advice(struct finding *finding, struct bytes fields, const struct node *sender,
+                        const char *options) {
+    struct bytes manual = text_field(fields, "manual"), command = text_field(fields, "command");
+    append_named(finding->next, text_field(fields, "advice"), sender->name);
+    if (text_contains(manual, "#"))
+        append(finding->next, " (see %.*s in the manual)", SPAN(manual));
+    if (command.size == 0) return;
+    if (text_is(finding->code, "down"))
+        append(finding->next, ", or run: ");
+    else
+        append(finding->next, "%s%.*s: ", finding->next[0] == '\0' ? "" : ". ",
+               SPAN(text_field(fields, "purpose")));
+    append_command(finding->next, command, options);
+}
+
+/* A severity of a later release counts as a warning. */
+static int read_severity(struct bytes name) {
+    for (int severity = 0; severity < HEALTH_SEVERITY_COUNT; severity++)
+        if (text_is(name, health_severities[severity].name)) return severity;
+    return HEALTH_SEVERITY_DEGRADED;
+}
+
+static struct finding read_finding(const struct judge *judge, const struct census *census,
+                                   const struct node *sender, struct bytes fields) {
+    struct finding finding = {.severity = read_severity(text_field(fields, "severity")),
+                              .code = text_field(fields, "code"),
+                              .shard = census->shard,
+                              .state = text_field(fields, "state")};
+    int64_t id = text_number(text_field(fields, "node"));
+    for (const struct node *node = census->nodes; node < census->end && id > 0; node++)
+        if (node->id == id) finding.node = node;
+    if (id > 0 ? id == answer_number(sender->answer, "raft_node_id") : finding.state.size > 0)
+        finding.node = sender;
+    /* A node knows neither of the other shards, nor that the others serve without it. */
+    if (finding.severity == HEALTH_SEVERITY_STOPPED) finding.severity = census->outage;
+    int limit = member_severity(census, sender);
+    if (census->shard->serves && !works(sender) && finding.severity > limit)
+        finding.severity = limit;
+    append_named(finding.text, text_field(fields, "text"), sender->name);
+    read_advice(&finding, fields, sender, judge->options);
+    return finding;
+}
+
+/* Whether the survey knows better than the node that has sent this finding. */
+static bool is_overruled(const struct judge *judge, const struct census *census,
+                         const struct node *sender, const struct finding *finding) {
+    const struct node *node = finding->node;
+    struct bytes code = finding->code;
+    if (text_is(code, "healthy") || text_is(code, "no-quorum") || text_is(code, "no-leader"))
+        return true;
+    if (text_is(code, "down"))
+        return census->lacks_quorum ||
+               (node != NULL && (node->answer != NULL || node->failure >= FAILURE_REFUSED));
+    if (text_is(code, "not-ready")) return node != NULL && node != sender && node->answer != NULL;
+    if (!text_skip(&code, "other-shard-")) return false;
+    for (size_t i = 0; i < judge->view->shard_count; i++)
+        if (judge->view->shards[i].reporter == NULL) return false;
+    return true;
+}
+
+static bool is_known(const struct verdict *verdict, const struct finding *finding) {
+    for (const struct finding *old = verdict->findings; old < verdict->findings + verdict->count;
+         old++)
+        if (bytes_equal(old->code, finding->code) &&
+            ((old->shard == finding->shard && old->node == finding->node) ||
+             strcmp(old->text, finding->text) == 0))
+            return true;
+    return false;
+}
+
+/* What a member says of itself comes first. A vague state comes last, if there is no other. */
+enum pass { PASS_OWN, PASS_OTHERS, PASS_VAGUE, PASS_COUNT };
+
+static enum pass pass_of(const struct node *sender, const struct finding *finding) {
+    if (text_is(finding->code, "not-ready") || text_is(finding->code, "joining")) return PASS_VAGUE;
+    return finding->node == sender ? PASS_OWN : PASS_OTHERS;
+}
+
+/* The member whose findings about the others count: the leader, unless it has sent none. */
+static const struct node *find_speaker(const struct census *census) {
+    const struct node *speaker = NULL;
+    for (const struct node *node = census->nodes; node < census->end; node++) {
+        if (node->answer == NULL || node->answer->health.size == 0) continue;
+        if (node->answer == census->shard->reporter) return node;
+        if (works(node) && (speaker == NULL || speaker->is_witness)) speaker = node;
+    }
+    return speaker;
+}
+
+static void relay(struct judge *judge, const struct census *census, const struct node *sender,
+                  enum pass pass) {
+    bool is_speaker = sender == find_speaker(census);
+    struct bytes rest = buffer_bytes(&sender->answer->health), fields;
+    while (text_split(&rest, FINDING_END, &fields)) {
+        struct finding finding = read_finding(judge, census, sender, fields);
+        bool counts = is_speaker || finding.node == sender ||
+                      (finding.node == NULL && !census->shard->serves);
+        if (!counts || pass_of(sender, &finding) != pass ||
+            is_overruled(judge, census, sender, &finding) || is_known(&judge->verdict, &finding) ||
+            (pass == PASS_VAGUE && state_finding(&judge->verdict, finding.node) != NULL))
+            continue;
+        insert(&judge->verdict, &finding);
+    }
+}
+
+/* --- Without RAFT HEALTH: a node of 0.24, a restricted user, or no answer --------------------- */
+
+static void judge_member(struct judge *judge, const struct census *census,
+                         const struct node *node) {
+    bool is_down = node->state == NODE_DOWN;
+    if (node->state == NODE_UP || node->state == NODE_UNKNOWN ||
+        (is_down && census->lacks_quorum) ||
+        (node->state == NODE_NOT_READY && !census->shard->serves) ||
+        state_finding(&judge->verdict, node) != NULL)
+        return;
+    const char *state = verdict_state_name(node);
+    struct finding *finding =
+        add(judge, member_severity(census, node), is_down ? "down" : "not-ready", "%s is %s%s",
+            node->name, is_down || node->state == NODE_NOT_READY ? "" : "in the state ", state);
+    finding->node = node;
+    finding->state = bytes_of_text(state);
+    if (node->trouble.size > 0) append(finding->text, " (%.*s)", SPAN(node->trouble));
+    append(finding->next,
+           is_down ? "start %s"
+                   : "if this lasts, read the server log of %s, and check its network to the "
+                     "others, including port + 10000",
+           node->name);
+}
+
+static void judge_refusals(struct judge *judge, const struct census *census) {
+    static const struct {
+        const char *field, *values;
+        bool stops_reads;
+    } refusals[] = {{"loading", " 1 ", true},
+                    {"restore_state", " paused ", false},
+                    {"raft_memory_state", " full exhausted ", false},
+                    {"master_link_status", " down ", false}};
+    const struct answer *reporter = census->shard->reporter;
+    for (size_t i = 0; i < COUNT_OF(refusals); i++) {
+        struct bytes value = answer_field(reporter, refusals[i].field);
+        char word[32];
+        snprintf(word, sizeof(word), " %.*s ", SPAN(value));
+        if (strstr(refusals[i].values, word) != NULL)
+            append(add(judge, refusals[i].stops_reads ? census->outage : HEALTH_SEVERITY_NO_WRITES,
+                       "refusing", "INFO of the group of %s has %s:%.*s", census->nodes->name,
+                       refusals[i].field, SPAN(value))
+                       ->next,
+                   "see reference/info.md in the manual");
+    }
+}
+
+static void judge_unchecked(struct judge *judge) {
+    const struct view *view = judge->view;
+    int64_t vacant = SLOT_COUNT;
+    for (size_t i = 0; i < view->shard_count; i++)
+        vacant -= view->shards[i].slots;
+    const struct answer *home = view->shards[view->home_shard].reporter;
+    if (vacant > 0 && view->standing == STANDING_MEMBER && home->health.size == 0)
+        append(add(judge, vacant < SLOT_COUNT ? HEALTH_SEVERITY_SOME_KEYS : HEALTH_SEVERITY_STOPPED,
+                   "slots-vacant", "no shard owns %lld of the slots", (long long)vacant)
+                   ->next,
+               "see operate/shards.md#recover-from-a-lost-shard in the manual");
+    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
+        if (node->answer == NULL || node->answer->health.size > 0) continue;
+        add(judge, HEALTH_SEVERITY_NOTE, "unchecked",
+            "Memory, disks and certificates are not fully checked, because RAFT HEALTH needs "
+            "version 0.25 and the permission, and has failed on %s",
+            node->name);
+        return;
+    }
+}
+
+/* --- Shards ----------------------------------------------------------------------------------- */
+
+static void judge_quorum(struct judge *judge, const struct census *census) {
+    char names[FINDING_SIZE] = "";
+    const struct node *last = NULL;
+    for (const struct node *node = census->nodes; node < census->end; node++) {
+        if (!node->is_voter || node->state != NODE_DOWN) continue;
+        if (last != NULL) append(names, "%s%s", names[0] == '\0' ? "" : ", ", last->name);
+        last = node;
+    }
+    const char *verb = names[0] == '\0' ? "is" : "are";
+    append(names, "%s%s", names[0] == '\0' ? "" : " and ", last->name);
+    append(add(judge, census->outage, "no-quorum", "there is no quorum, because %s %s down", names,
+               verb)
+               ->next,
+           "start %s, or repair the network. If the data is lost, see "
+           "operate/disaster-recovery.md#lost-quorum in the manual",
+           names);
+}
+
+static size_t count_from(const struct verdict *verdict, int severity) {
+    size_t count = 0;
+    while (count < verdict->count && verdict->findings[count].severity >= severity)
+        count++;
+    return count;
+}
+
+static void judge_shard(struct judge *judge, const struct census *census) {
+    const struct shard *shard = census->shard;
+    size_t reasons = count_from(&judge->verdict, census->outage);
+    if (!shard->serves && census->lacks_quorum) judge_quorum(judge, census);
+    for (enum pass pass = PASS_OWN; pass < PASS_COUNT; pass++)
+        for (const struct node *node = census->nodes; node < census->end; node++)
+            if (node->answer != NULL) relay(judge, census, node, pass);
+    for (const struct node *node = census->nodes; node < census->end; node++)
+        judge_member(judge, census, node);
+    if (shard->serves && shard->reporter != NULL && find_speaker(census) == NULL)
+        judge_refusals(judge, census);
+    if (!shard->serves && count_from(&judge->verdict, census->outage) == reasons)
+        append(add(judge, census->outage, "no-leader", "the group of %s has no working leader",
+                   census->nodes->name)
+                   ->next,
+               "try again in a few seconds. If this lasts, check the network between the nodes, "
+               "including port + 10000, and their server logs");
+}
+
+/* A shard that does not serve comes first, because the others only report the consequences. Returns
+ * how many more failures each tolerates, or -1 if that is unknown. */
+static int judge_shards(struct judge *judge) {
+    const struct view *view = judge->view;
+    int tolerated = INT32_MAX;
+    for (size_t i = 0; i < 2 * view->shard_count; i++) {
+        const struct shard *shard = &view->shards[i % view->shard_count];
+        if (shard->serves != (i >= view->shard_count)) continue;
+        struct census census = take_census(view, shard);
+        judge_shard(judge, &census);
+        if (shard->reporter == NULL) census.tolerated = -1;
+        if (census.tolerated < tolerated) tolerated = census.tolerated;
+    }
+    judge_unchecked(judge);
+    return tolerated;
+}
+
+/* --- Which cluster has answered --------------------------------------------------------------- */
+
+/* Appends the names of those that have answered. False if there are none. */
+static bool list_nodes(char text[static FINDING_SIZE], const struct node *nodes, size_t count,
+                       enum standing standing) {
+    for (const struct node *node = nodes; node < nodes + count; node++)
+        if (node->answer != NULL && node->standing == standing)
+            append(text, "%s%s", text[0] == '\0' ? "" : ", ", node->name);
+    return text[0] != '\0';
+}
+
+static void judge_home(struct judge *judge) {
+    const struct view *view = judge->view;
+    char own[FINDING_SIZE] = "", others[FINDING_SIZE] = "";
+    list_nodes(own, view->nodes, view->node_count, STANDING_MEMBER);
+    list_nodes(others, view->outsiders, view->outsider_count, STANDING_RIVAL);
+    if (view->is_split)
+        append(add(judge, SEVERITY_SPLIT, "two-clusters",
+                   "two clusters serve, one on %s and another on %s", own, others)
+                   ->next,
+               "stop one of them (see " TWO_CLUSTERS "). To use one, choose its node with -h");
+    if (view->standing == STANDING_MEMBER) return;
+    bool is_removed = view->standing == STANDING_REMOVED;
+    struct finding *finding = add(
+        judge, HEALTH_SEVERITY_STOPPED, is_removed ? "shard-removed" : "shard-joining",
+        "the group of %s %s its cluster", own, is_removed ? "was removed from" : "has not joined");
+    finding->shard = view->shards;
+    append(finding->next, "name a node of the cluster. To use this group, choose its node with -h");
+}
+
+static void judge_outsiders(struct judge *judge) {
+    static const struct {
+        const char *code, *text, *next;
+    } rows[] = {
+        [STANDING_NO_GROUP] = {"not-a-member", "Not a member yet"},
+        [STANDING_NOT_JOINED] = {"not-joined", "Not joined to the cluster yet"},
+        [STANDING_REMOVED] = {"left", "Removed from the cluster, but still running"},
+        [STANDING_OTHER] = {"other-cluster", "another cluster, which does not serve now, runs on",
+                            "stop it, so that clients cannot reach both (see " TWO_CLUSTERS ")"},
+        [STANDING_RIVAL] = {"other-cluster", "Another cluster serves on"},
+    };
+    const struct view *view = judge->view;
+    for (enum standing standing = STANDING_NO_GROUP; standing < COUNT_OF(rows); standing++) {
+        char names[FINDING_SIZE] = "";
+        if (!list_nodes(names, view->outsiders, view->outsider_count, standing) ||
+            (standing == STANDING_RIVAL && view->is_split))
+            continue;
+        const char *next = rows[standing].next;
+        append(add(judge, next != NULL ? HEALTH_SEVERITY_DEGRADED : HEALTH_SEVERITY_NOTE,
+                   rows[standing].code, "%s%s %s", rows[standing].text,
+                   standing < STANDING_OTHER ? ":" : "", names)
+                   ->next,
+               "%s", next != NULL ? next : "");
+    }
+}
+
+/* --- What we cannot reach, and what differs --------------------------------------------------- */
+
+/* A node that only we cannot reach does not harm the cluster, but a failed TLS handshake locks out
+ * its clients too. Without the answer of any data node, the health is unknown. So is that of a
+ * shard that hangs, which the others notice late. */
+static int access_severity(const struct view *view, const struct node *node) {
+    bool has_answer = false, has_data_answer = false;
+    for (const struct node *each = view->nodes; each < view->nodes + view->node_count; each++) {
+        bool has_told = each->answer != NULL || each->state == NODE_BOOTSTRAPPING;
+        has_answer |= has_told;
+        has_data_answer |= has_told && !each->is_witness;
+    }
+    if (node->state == NODE_BOOTSTRAPPING) return HEALTH_SEVERITY_STOPPED;
+    if (node->failure == FAILURE_TIMEOUT && view->shard_count > 1 &&
+        view->shards[node->shard].reporter == NULL)
+        return SEVERITY_UNKNOWN;
+    if (!has_answer || (!has_data_answer && node->state != NODE_DOWN)) return SEVERITY_UNKNOWN;
+    return node->failure == FAILURE_TLS ? HEALTH_SEVERITY_DEGRADED : HEALTH_SEVERITY_NOTE;
+}
+
+static void judge_failure(struct judge *judge, const struct node *node) {
+    const struct finding *known = state_finding(&judge->verdict, node);
+    if ((node->state == NODE_DOWN && node->failure < FAILURE_TLS) ||
+        (node->failure == FAILURE_STARTING && known != NULL && !text_is(known->code, "not-ready")))
+        return;
+    int severity = access_severity(judge->view, node);
+    const char *code = node->state == NODE_BOOTSTRAPPING ? "bootstrapping"
+                       : node->failure == FAILURE_TLS    ? "tls-failed"
+                                                         : "no-answer";
+    bool is_ours = works(node) && severity != SEVERITY_UNKNOWN;
+    struct finding *finding =
+        add(judge, severity, code, "%s%s: %s", node->name,
+            is_ours ? " works in the cluster, but we cannot ask it" : "", node->error);
+    finding->node = node;
+    append(finding->next, "%s", failure_advice(node->failure));
+}
+
+static void judge_access(struct judge *judge) {
+    const struct node *nodes = judge->view->nodes, *end = nodes + judge->view->node_count;
+    for (enum failure failure = FAILURE_LOGIN; failure > FAILURE_NOT_ASKED; failure--)
+        for (const struct node *node = nodes; node < end; node++)
+            if (node->failure == failure) judge_failure(judge, node);
+    while (nodes < end && nodes->failure != FAILURE_NOT_ASKED)
+        nodes++;
+    if (nodes < end)
+        add(judge, HEALTH_SEVERITY_NOTE, "not-asked",
+            "Some nodes are shown as the others see them; %s", failure_advice(FAILURE_NOT_ASKED));
 }
 
 static bool has_settings(const struct node *node) {
     return node->answer != NULL && node->answer->settings.size > 0 && !node->is_witness;
 }
 
-static void judge_settings(struct verdict *verdict, const struct view *view) {
-    const struct node *first = view->nodes, *end = first + view->node_count;
+/* Each version has its own list of settings. */
+static void judge_settings(struct judge *judge) {
+    const struct node *first = judge->view->nodes, *end = first + judge->view->node_count;
     while (first < end && !has_settings(first))
         first++;
     if (first == end) return;
@@ -352,54 +499,34 @@ static void judge_settings(struct verdict *verdict, const struct view *view) {
         char name[64];
         snprintf(name, sizeof(name), "%.*s", SPAN(key));
         for (const struct node *node = first + 1; node < end; node++) {
-            if (!has_settings(node) || bytes_equal(data_node_setting(node, name), value)) continue;
-            struct bytes other = data_node_setting(node, name);
+            if (!has_settings(node) || !bytes_equal(node->version, first->version)) continue;
+            struct bytes other = text_field(buffer_bytes(&node->answer->settings), name);
+            if (bytes_equal(other, value)) continue;
             if (other.size == 0) other = BYTES("empty");
             if (value.size == 0) value = BYTES("empty");
-            add(verdict, SEVERITY_NOTE, "Settings differ: %s is %.*s on %s, %.*s on %s", name,
-                SPAN(value), first->name, SPAN(other), node->name);
+            add(judge, HEALTH_SEVERITY_NOTE, "settings-differ",
+                "Settings differ: %s is %.*s on %s, %.*s on %s", name, SPAN(value), first->name,
+                SPAN(other), node->name);
             break;
         }
     }
 }
 
-static void judge_slots(struct verdict *verdict, const struct view *view) {
-    int64_t vacant = SLOT_COUNT;
-    for (size_t i = 0; i < view->shard_count; i++)
-        vacant -= view->shards[i].slots;
-    if (vacant > 0)
-        append(add(verdict, vacant < SLOT_COUNT ? SEVERITY_SOME_KEYS : SEVERITY_STOPPED,
-                   "no shard owns %lld of the slots", (long long)vacant),
-               "see \"Recover from a lost shard\" in operate/shards.md in the manual");
+static void judge_copies(struct judge *judge) {
+    const struct view *view = judge->view;
+    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
+        if (node->outdated_copy != NULL)
+            add(judge, HEALTH_SEVERITY_NOTE, "outdated-copy",
+                "The set-up's hamok.conf of %s has %s: do not copy it to the machine again",
+                node->name, node->outdated_copy)
+                ->node = node;
 }
 
-/* Appends the names of those that have answered, and returns their number. */
-static int list_nodes(char text[static FINDING_SIZE], const struct node *nodes, size_t count,
-                      enum standing standing) {
-    int listed = 0;
-    for (const struct node *node = nodes; node < nodes + count; node++)
-        if (node->answer != NULL && node->standing == standing)
-            append(text, "%s%s", listed++ > 0 ? ", " : "", node->name);
-    return listed;
-}
+/* --- The verdict ------------------------------------------------------------------------------ */
 
-static void judge_sides(struct verdict *verdict, const struct view *view) {
-    char own[FINDING_SIZE] = "", others[FINDING_SIZE] = "";
-    list_nodes(own, view->nodes, view->node_count, STANDING_MEMBER);
-    list_nodes(others, view->outsiders, view->outsider_count, STANDING_RIVAL);
-    if (view->is_split)
-        append(add(verdict, SEVERITY_SPLIT, "two clusters serve, one on %s and another on %s", own,
-                   others),
-               "stop the nodes of one of them. To use one meanwhile, choose its node with -h");
-    if (view->standing != STANDING_MEMBER)
-        append(add(verdict, SEVERITY_STOPPED, "the group of %s %s", own,
-                   view->standing == STANDING_REMOVED ? "was removed from its cluster"
-                                                      : "has not joined its cluster"),
-               "name a node of the cluster. To use this group, choose its node with -h");
-}
-
-static void add_healthy(struct verdict *verdict, const struct view *view, int tolerated) {
-    char text[FINDING_SIZE] = "";
+static void add_healthy(struct judge *judge, int tolerated) {
+    const struct view *view = judge->view;
+    char *text = add(judge, HEALTH_SEVERITY_HEALTHY, "healthy", "%s", "")->text;
     if (view->node_count == 1)
         append(text, "a single node");
     else if (view->shard_count == 1)
@@ -410,29 +537,23 @@ static void add_healthy(struct verdict *verdict, const struct view *view, int to
     if (tolerated > 0)
         append(text, ", and any %d%s may fail", tolerated,
                view->shard_count == 1 ? "" : " of each shard's nodes");
-    add(verdict, SEVERITY_HEALTHY, "%s", text);
 }
 
-struct verdict verdict_of(const struct view *view) {
-    struct verdict verdict = {0};
-    int tolerated = INT32_MAX;
-    judge_sides(&verdict, view);
-    bool is_known = view->shard_count > 1 || view->shards[0].reporter != NULL;
-    for (size_t i = 0; i < view->shard_count && is_known; i++) {
-        int own = judge_shard(&verdict, view, i);
-        if (own < tolerated) tolerated = own;
-    }
-    judge_slots(&verdict, view);
-    for (size_t i = 0; i < view->node_count; i++)
-        judge_resources(&verdict, &view->nodes[i]);
-    judge_access(&verdict, view);
-    judge_settings(&verdict, view);
-    if (verdict.count == 0 || verdict.findings[0].severity == SEVERITY_NOTE)
-        add_healthy(&verdict, view, tolerated);
-    enum severity worst = verdict.findings[0].severity;
-    verdict.exit_status = severities[worst].exit_status;
-    verdict.health = severities[worst].health;
-    verdict.lead = severities[worst].lead;
+struct verdict verdict_of(const struct view *view, const char *options) {
+    static const char *const healths[] = {"healthy", "degraded", "not serving"};
+    struct judge judge = {.view = view, .options = options};
+    judge_home(&judge);
+    int tolerated = view->shards[view->home_shard].reporter != NULL ? judge_shards(&judge) : -1;
+    judge_outsiders(&judge);
+    judge_access(&judge);
+    judge_settings(&judge);
+    judge_copies(&judge);
+    if (count_from(&judge.verdict, HEALTH_SEVERITY_HEALTHY) == 0) add_healthy(&judge, tolerated);
+    struct verdict verdict = judge.verdict;
+    int worst = verdict.findings[0].severity;
+    verdict.exit_status = severity_row(worst)->exit_status;
+    verdict.health = worst == SEVERITY_UNKNOWN ? "unknown" : healths[verdict.exit_status];
+    verdict.lead = severity_row(worst)->lead;
     return verdict;
 }
 
@@ -441,7 +562,37 @@ void verdict_clear(struct verdict *verdict) {
     *verdict = (struct verdict){0};
 }
 
+const char *verdict_severity_name(const struct finding *finding) {
+    return severity_row(finding->severity)->name;
+}
+
+struct bytes verdict_state(const struct verdict *verdict, const struct node *node) {
+    const struct finding *finding = state_finding(verdict, node);
+    return finding != NULL ? finding->state : bytes_of_text(verdict_state_name(node));
+}
+
 const char *verdict_state_name(const struct node *node) {
-    return node->state == NODE_UP && node->memory == MEMORY_FULL ? "memory full"
-                                                                 : states[node->state].name;
+    static const char *const standings[] = {[STANDING_NOT_JOINED] = "not joined",
+                                            [STANDING_REMOVED] = "removed",
+                                            [STANDING_OTHER] = "other cluster",
+                                            [STANDING_RIVAL] = "other cluster"};
+    static const char *const states[] = {
+        [NODE_UP] = "up",
+        [NODE_LAGGING] = "lagging",
+        [NODE_LEARNING] = "catching up",
+        [NODE_NOT_READY] = "not ready",
+        [NODE_DISK_FULL] = "disk full",
+        [NODE_DISK_STALLED] = "disk stalled",
+        [NODE_BOOTSTRAPPING] = "bootstrapping",
+        [NODE_JOINING] = "joining",
+        [NODE_LOADING] = "loading",
+        [NODE_REPAIRING] = "repairing",
+        [NODE_HALTED] = "halted",
+        [NODE_DAMAGED] = "damaged",
+        [NODE_CONFLICT] = "conflict",
+        [NODE_REMOVED] = "removed",
+        [NODE_DOWN] = "down",
+        [NODE_UNKNOWN] = "unknown",
+    };
+    return standings[node->standing] != NULL ? standings[node->standing] : states[node->state];
 }

@@ -69,15 +69,12 @@ static enum node_state own_state(const struct node *node) {
                   {"halted", NODE_HALTED},          {"damaged", NODE_DAMAGED},
                   {"conflict", NODE_CONFLICT},      {"removed", NODE_REMOVED}};
     const struct answer *answer = node->answer;
-    bool differs =
-        answer_has(answer, "raft_state", "damaged") && text_contains(node->trouble, "differ");
-    if (differs || answer_has(answer, "raft_halt", "diverged")) return NODE_DIVERGED;
+    if (answer_has(answer, "raft_halt", "diverged")) return NODE_DAMAGED;
     enum node_state disk = disk_state(answer_field(answer, "raft_disk_state"));
     if (disk != NODE_UP && !answer_has(answer, "raft_state", "damaged")) return disk;
     for (size_t i = 0; i < COUNT_OF(states); i++)
         if (answer_has(answer, "raft_state", states[i].name)) return states[i].state;
-    if (!answer_has(answer, "raft_participates", "1")) return NODE_NOT_READY;
-    return answer_has(answer, "rdb_last_bgsave_status", "err") ? NODE_SAVE_FAILED : NODE_UP;
+    return answer_has(answer, "raft_participates", "1") ? NODE_UP : NODE_NOT_READY;
 }
 
 static void read_memory(struct node *node) {
@@ -89,13 +86,21 @@ static void read_memory(struct node *node) {
     int64_t uncounted = answer_number(answer, "mem_not_counted_for_evict");
     if (uncounted > 0 && uncounted <= node->memory_bytes) node->memory_bytes -= uncounted;
     node->memory_limit_bytes = limit;
-    if (answer_has(answer, "maxmemory_policy", "noeviction") &&
-        node->memory_bytes > limit - limit / 10)
-        node->memory = node->memory_bytes >= limit ? MEMORY_FULL : MEMORY_LOW;
+}
+
+static int64_t count_keys(const struct answer *answer) {
+    if (answer->keyspace.size == 0)
+        return text_number(text_part(answer_field(answer, "own_shard"), "keys"));
+    struct bytes rest = buffer_bytes(&answer->keyspace), line;
+    uint64_t keys = 0;
+    while (text_next_numbered(&rest, "db", &line))
+        keys += (uint64_t)text_number(text_part(line, "keys"));
+    return (int64_t)keys;
 }
 
 static void read_answer(struct node *node, int64_t unix_seconds) {
     const struct answer *answer = node->answer;
+    if (answer_number(answer, "raft_node_id") > 0) node->id = answer_number(answer, "raft_node_id");
     node->is_leader = answer_has(answer, "raft_role", "leader");
     node->is_witness = answer_has(answer, "raft_node_role", "witness");
     node->is_memory_only = answer_has(answer, "memory_only", "1");
@@ -105,6 +110,7 @@ static void read_answer(struct node *node, int64_t unix_seconds) {
     node->state = own_state(node);
     node->disk_free_bytes = answer_number(answer, "disk_free_bytes");
     read_memory(node);
+    if (!node->is_witness) node->keys = count_keys(answer);
     struct bytes rest = node->version, minor;
     if (text_skip(&rest, "0.") && text_split(&rest, '.', &minor)) node->level = text_number(minor);
     int64_t expiry = answer_number(answer, "tls_certificate_expires");
@@ -122,7 +128,7 @@ static void init_node(struct node *node, const struct address *address, const st
                           .state = NODE_UNKNOWN};
     node->id = node->level = node->down_seconds = node->lag_entries = node->lag_ms = -1;
     node->memory_bytes = node->memory_limit_bytes = node->disk_free_bytes = -1;
-    node->certificate_days = -1;
+    node->certificate_days = node->keys = node->match_index = -1;
     if (node->failure != FAILURE_NONE) return;
     node->answer = answer;
     read_answer(node, unix_seconds);
@@ -168,14 +174,14 @@ static void read_progress(struct node *node, const struct answer *reporter, stru
     if (node->state == NODE_DOWN) return;
     node->lag_entries = text_number(text_part(line, "lag_entries"));
     node->lag_ms = text_number(text_part(line, "lag_ms"));
+    node->match_index = text_number(text_part(line, "match_index"));
     int64_t protocol = text_number(text_part(line, "protocol"));
     if (protocol > 0) node->level = protocol;
     char name[48];
     snprintf(name, sizeof(name), "raft_catch_up%lld", (long long)node->id);
     struct bytes catch_up = answer_field(reporter, name);
     if (!node->is_voter && (node->state == NODE_UP || node->state == NODE_NOT_READY))
-        node->state =
-            text_is(text_part(catch_up, "eta_seconds"), "-1") ? NODE_STUCK : NODE_LEARNING;
+        node->state = NODE_LEARNING;
     else if (node->state == NODE_UP && (catch_up.size > 0 || node->lag_ms > LAGGING_MS))
         node->state = NODE_LAGGING;
 }
@@ -199,12 +205,6 @@ static void add_member(struct view *view, const struct answer *reporter, struct 
     node->is_voter = text_is(text_part(line, "voting"), "yes");
     if (node->answer == NULL) read_link(node, reporter, line);
     read_progress(node, reporter, line);
-    if (answer_number(reporter, "raft_memory_fullest_node") != id) return;
-    if (answer_has(reporter, "raft_memory_state", "low") && node->memory == MEMORY_OK)
-        node->memory = MEMORY_LOW;
-    if (answer_has(reporter, "raft_memory_state", "full") ||
-        answer_has(reporter, "raft_memory_state", "exhausted"))
-        node->memory = MEMORY_FULL;
 }
 
 /* --- Shards ----------------------------------------------------------------------------------- */
@@ -300,7 +300,9 @@ static void add_unlisted(struct view *view, const struct answer *home, int64_t u
         for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
             is_repeated |= address_equal(&node->address, &answer->address) &&
                            (answer->failure != FAILURE_NONE || is_same_node(node->answer, answer));
-        if (!is_repeated) add_node(view, &answer->address, answer, unix_seconds);
+        if (is_repeated) continue;
+        struct node *node = add_node(view, &answer->address, answer, unix_seconds);
+        if (answer->awaits_bootstrap) node->state = NODE_BOOTSTRAPPING;
     }
 }
 
@@ -420,4 +422,35 @@ const struct node *view_data_node(const struct view *view) {
     for (size_t i = 1; i < view->node_count; i++)
         if (fitness(&view->nodes[i]) > fitness(best)) best = &view->nodes[i];
     return fitness(best) > 0 ? best : NULL;
+}
+
+/* A leader lists its followers as replicas too, with their ports for our kind of connection. */
+static bool is_follower(const struct view *view, const struct node *leader,
+                        const struct address *address) {
+    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
+        const struct answer *model = node->answer != NULL ? node->answer : leader->answer;
+        struct bytes settings = buffer_bytes(&model->settings);
+        if (node != leader && strcmp(node->address.host, address->host) == 0 &&
+            (node->address.port == address->port ||
+             text_number(text_field(settings, "standalone-port")) == address->port ||
+             text_number(text_field(settings, "cluster-client-port")) == address->port ||
+             answer_number(model, "tcp_port") == address->port))
+            return true;
+    }
+    return false;
+}
+
+bool view_next_replica(const struct view *view, const struct node *node,
+                       struct redis_replica *replica) {
+    if (node->answer == NULL) return false;
+    struct bytes info = buffer_bytes(&node->answer->info), line;
+    struct bytes rest = bytes_slice(info, replica->position, SIZE_MAX);
+    while (text_next_numbered(&rest, "slave", &line)) {
+        replica->position = info.size - rest.size;
+        replica->state = text_part(line, "state");
+        if (answer_line_address(line, &replica->address) &&
+            !is_follower(view, node, &replica->address))
+            return true;
+    }
+    return false;
 }

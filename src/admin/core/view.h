@@ -8,13 +8,12 @@
 
 enum { SLOT_COUNT = 16384 };
 
+/* By INFO alone, for the commands that change the cluster, and for nodes without RAFT HEALTH. */
 enum node_state {
     NODE_UP,
-    NODE_SAVE_FAILED,
     NODE_LAGGING,
     /* In the states below, a node does not help its group to commit. */
     NODE_LEARNING,
-    NODE_STUCK,     /* a learner that does not gain on the leader */
     NODE_NOT_READY, /* it runs, but has no leader or cannot commit */
     NODE_DISK_FULL,
     NODE_DISK_STALLED,
@@ -23,15 +22,12 @@ enum node_state {
     NODE_LOADING,
     NODE_REPAIRING,
     NODE_HALTED,
-    NODE_DIVERGED,
     NODE_DAMAGED,
     NODE_CONFLICT,
     NODE_REMOVED,
     NODE_DOWN,
     NODE_UNKNOWN,
 };
-
-enum node_memory { MEMORY_OK, MEMORY_LOW, MEMORY_FULL };
 
 struct node {
     char name[sizeof(struct address_text)]; /* the host, with the port if the host may repeat */
@@ -49,10 +45,10 @@ struct node {
     bool is_memory_only;
     bool serves; /* by its own answer */
     enum node_state state;
-    enum node_memory memory;
     struct bytes trouble, version;
     int64_t level; /* the feature level that it shares with the leader */
-    int64_t down_seconds, lag_entries, lag_ms;
+    int64_t down_seconds, lag_entries, lag_ms, match_index;
+    int64_t keys; /* with several shards, a few seconds old */
     int64_t memory_bytes, memory_limit_bytes, disk_free_bytes;
     int64_t certificate_days;  /* 0 once it has expired */
     const char *outdated_copy; /* what is outdated in the set-up's hamok.conf, or NULL */
@@ -93,3 +89,13 @@ const struct node *view_leader(const struct view *view, size_t shard);
 /* The best data node for a client, or NULL. It serves if any does. As a last resort, it is one that
  * has accepted our login, but does not allow the user to survey it. */
 const struct node *view_data_node(const struct view *view);
+
+struct redis_replica {
+    struct address address;
+    struct bytes state;
+    size_t position; /* in INFO */
+};
+
+/* Advances `replica`, which is zero at first, to the next Redis replica that the node feeds. */
+bool view_next_replica(const struct view *view, const struct node *node,
+                       struct redis_replica *replica);

@@ -129,7 +129,8 @@ def test_nodes_without_files(cluster):
     expect_run(admin, 1, f"--replace {name}", "add", name)
     shutil.rmtree(lost.directory)
     lost.start()
-    await_fact(lambda: f"hamok add {name} --url {admin.target[1]}\n" in admin.run("status").stdout, "the advice")
+    advice = f"hamok add {name} --replace {name} --url {admin.target[1]}\n"
+    await_fact(lambda: advice in admin.run("status").stdout, "the advice")
     expect_run(admin, 0, "not stored on", "add", name)
     expect_run(admin, 0, "2 voters are no safer", "remove", f"127.0.0.1:{cluster.leader().address[1]}", "--yes")
     first, second = (node["machine"] for node in admin.await_health("healthy")["nodes"])

@@ -164,7 +164,7 @@ def test_ctrl_c(node, dump):
     (safety,) = safety_backups(admin)
     expect_run(done, -signal.SIGINT, f"-LOADING until you run: hamok restore {dump}", safety.parent.name)
     await_state(node, "incomplete")
-    expect_run(admin.run("status"), 2, "has not finished", "Next: run: hamok restore FILE")
+    expect_run(admin.run("status"), 2, "has not finished", ": hamok restore FILE --url")
     await_fact(lambda: web.status(node)["health"].get("command") == "hamok restore FILE", "the page names it too")
     check("source" not in web.status(node), "the page shows no followed Redis")
     expect_run(admin.run("restore", safety, "--yes"), 0)

@@ -279,7 +279,8 @@ def test_setup():
     for node in setup.nodes.values():
         node.kill()
         node.start()
-    setup.await_health("healthy")
+    succeed(setup, "status", "--wait", "healthy")
+    check("a.example has skipped an edit" in findings(setup), "the warning about the old password")
     (path / "old").write_text(old_password)
     for host in ("a.example", "b.example"):
         refuse(setup, "WRONGPASS", "cli", "--password-file", path / "old", "-h", host, "PING")

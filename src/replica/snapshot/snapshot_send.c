@@ -238,7 +238,10 @@ void replica_sender_tend(struct replica *replica) {
              * does a witness that compacts its log. */
             bool is_needed = may_ask_for_file(replica, ask.from) && ask.file.size == 0 &&
                              ask.file.position.index <= replica->applied_index;
-            if (is_needed) replica_snapshots_want(replica);
+            if (is_needed && fetches_for_compaction(replica, ask.from))
+                replica_snapshots_want_after_load(replica);
+            else if (is_needed)
+                replica_snapshots_want(replica);
             tell_gone(replica, &ask);
         }
     }

@@ -17,9 +17,14 @@ void replica_own_request(struct replica *replica, uint32_t slot,
     snapshots_request(&replica->snapshots, slot, request);
 }
 
-void replica_snapshots_want(struct replica *replica) {
+void replica_snapshots_want_after_load(struct replica *replica) {
     struct snapshots *snapshots = &replica->snapshots;
     uint64_t soon_us = replica->now.now_us + SNAPSHOT_RETRY_SOON_US;
-    snapshots->is_wanted = snapshots->is_needed = true;
+    snapshots->is_wanted = true;
     if (snapshots->retry_us > soon_us) snapshots->retry_us = soon_us;
+}
+
+void replica_snapshots_want(struct replica *replica) {
+    replica_snapshots_want_after_load(replica);
+    replica->snapshots.is_needed = true;
 }

@@ -152,7 +152,7 @@ struct snapshots {
     uint64_t asked_barrier;  /* with all that was committed then: behind this one (0: not begun), */
     uint64_t asked_until_us; /* or without it from then on, where no leader answers */
     bool is_wanted;          /* for what was found out, until there is one; see retry_us */
-    bool is_needed;          /* likewise, and not merely to repeat one that was put off */
+    bool is_needed;          /* likewise, and it cannot wait for a restore or a full sync */
     uint64_t retry_us;       /* not before that, after a failure */
     enum error last_error;
     uint64_t made, failed;
@@ -726,6 +726,8 @@ void replica_trim_args(struct replica *replica);
 /* --- own_requests.c --------------------------------------------------------------------------- */
 /* Another one has to take the place of the present one, or of a part of the log. */
 void replica_snapshots_want(struct replica *replica);
+/* The same, but it does not interrupt a restore or a full sync. */
+void replica_snapshots_want_after_load(struct replica *replica);
 /* A request of the replica's own; its completion goes to the part whose slot it is. */
 void replica_own_request(struct replica *replica, uint32_t slot,
                          const struct disk_request *request);

@@ -408,6 +408,26 @@ Test(restore, outlasts_a_save_that_is_put_off) {
     cr_expect_eq(replica_snapshot_status(leader()).made, 1, "the snapshot follows the restore");
 }
 
+static void make_third_a_witness(struct replica_config *config) {
+    config->is_witness = config->raft.id == 3;
+}
+
+Test(restore, outlasts_the_compaction_of_a_witness) {
+    end();
+    restore_box_init(&box, 3);
+    box.replicas.configure = make_third_a_witness;
+    start();
+    restore_box_kill(&box, 2); /* The witness would ask that node first. */
+    run((uint64_t)3 * SECOND_US);
+    load_half();
+    replica_snapshot_ask(box.replicas.replicas[3]);
+    run((uint64_t)2 * SECOND_US);
+    cr_expect(leader()->snapshots.is_wanted, "the witness has asked");
+    expect_start(send_piece(HALF, SIZE_MAX), "+OK", "the last piece");
+    run((uint64_t)2 * SECOND_US);
+    cr_expect_gt(replica_snapshot_status(box.replicas.replicas[3]).position.index, id);
+}
+
 Test(restore, needs_the_leader) {
     begin_cluster();
     struct box_client *other = replica_box_client(&box.replicas, 2);

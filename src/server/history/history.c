@@ -68,14 +68,14 @@ static void trim(struct history *history, uint64_t more_needed) {
     /* For an inherited history: nothing expires, and no snapshot is thinned out. */
     struct retention_limits limits = {.now_ms = -1, .bytes = UINT64_MAX};
     enum history_mode mode = history->mode;
-    if (mode == HISTORY_HELD) limits.bytes = history->bytes_max;
-    /* Each restore prolongs a hold, so the files of the earlier ones must expire meanwhile. */
-    bool is_prolonged =
-        mode == HISTORY_HELD && history->now_ms - history->hold_first_ms >= RESTORE_HOLD_MS;
-    if (mode == HISTORY_ON || is_prolonged)
-        limits = (struct retention_limits){history->now_ms,
-                                           is_prolonged ? RESTORE_HOLD_MS : history->duration_ms,
+    if (mode == HISTORY_ON || mode == HISTORY_HELD)
+        limits = (struct retention_limits){history->now_ms, history->duration_ms,
                                            history->bytes_max, buffer_bytes(&history->pinned)};
+    if (mode == HISTORY_HELD) {
+        limits.duration_ms = RESTORE_HOLD_MS;
+        /* Files expire one by one only if further restores have prolonged the hold. */
+        if (limits.now_ms - history->hold_first_ms < RESTORE_HOLD_MS) limits.now_ms = -1;
+    }
     archive_trim(&history->archive, limits, history->needed + more_needed);
     publish(history);
 }

@@ -334,7 +334,9 @@ def test_restore_holds_the_log_before_it():
         check(0 < figure(client, "raft_history_held_until") - time.time() <= 3601, "INFO shows the end")
         check("raft-history is off, but" not in node.log(), "no warning")
         expect(client.info_fields("raft_history_since", "raft_history_gaps"), ["0", "0"], "the history is still off")
-        client = age_hold(node, 1, 1)
+        client = age_hold(node, 2, 0)
+        check(figure(client, "raft_history_held_until") > 0, "a later restore prolongs it")
+        client = age_hold(node, 0, 1)
         await_fact(lambda: not folder.exists(), "the hold expires")
 
         restore_own_dump(node)

@@ -60,6 +60,7 @@ const char *remote_advice(const struct remote *remote) {
 struct move *move_open(const struct invocation *invocation) {
     static struct move move;
     move.target = target_open(invocation);
+    move.redis.endpoint.connect_timeout_ms = move.target->connect_timeout_ms;
     move.view = survey(move.target);
     move.node = move.nodes = memory_allocate_zeroed(move.view.node_count * sizeof(*move.nodes));
     for (size_t i = 0; i < move.view.node_count; i++) {
@@ -77,10 +78,16 @@ struct move *move_open(const struct invocation *invocation) {
     return &move;
 }
 
-struct ssl_ctx_st *move_load_tls(const struct invocation *invocation) {
-    struct tls_files files = {invocation_option(invocation, "--source-cacert"),
-                              invocation_option(invocation, "--source-cert"),
-                              invocation_option(invocation, "--source-key")};
+static const char *option_or(const struct invocation *invocation, const char *name,
+                             const char *other) {
+    const char *value = invocation_option(invocation, name);
+    return value != NULL ? value : other;
+}
+
+struct ssl_ctx_st *move_load_tls(const struct invocation *invocation, struct tls_files files) {
+    files.ca = option_or(invocation, "--source-cacert", files.ca);
+    files.certificate = option_or(invocation, "--source-cert", files.certificate);
+    files.key = option_or(invocation, "--source-key", files.key);
     const char *error = "a certificate and its key belong together";
     bool is_paired = (files.certificate == NULL) == (files.key == NULL);
     struct ssl_ctx_st *tls = is_paired ? connection_load_tls(&files, &error) : NULL;

@@ -39,7 +39,8 @@ struct move {
 
 /* Surveys the cluster, and calls move_observe(). Call it once. */
 struct move *move_open(const struct invocation *invocation);
-struct ssl_ctx_st *move_load_tls(const struct invocation *invocation);
+/* The options replace those of `files`. */
+struct ssl_ctx_st *move_load_tls(const struct invocation *invocation, struct tls_files files);
 /* The file in which `follow` leaves the INFO of a Redis with Sentinels, for its list of replicas.
  * NULL if the directory is not writable. */
 const char *move_record_path(const struct move *move);

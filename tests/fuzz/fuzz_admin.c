@@ -3,6 +3,8 @@
 #include "src/admin/core/copy.h"
 #include "src/admin/core/report.h"
 #include "src/admin/core/restore_plan.h"
+#include "src/admin/core/text.h"
+#include "src/admin/core/url.h"
 #include "src/admin/core/wait.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -24,6 +26,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (url_parse(&url, bytes_of(data, size)) == NULL) {
         CHECK(address_parse(&again, bytes_of_text(address_text(&url.hosts[0]).text), 1));
         CHECK(address_equal(&again, &url.hosts[0]));
+        url_settle(&url, NULL, "password");
     }
     read_redis(bytes_of(data, size), &address);
     struct view view = {0};
@@ -46,6 +49,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     wait_clear(&wait);
     report_text(&view, &verdict, &out);
     report_json(&view, &verdict, &out);
+    text_append_word(&out, bytes_of(data, size));
+    text_append_command(&out, WORDS("cli", "PING"), "");
     for (size_t i = 0; i < out.size; i++)
         CHECK((unsigned char)out.data[i] >= ' ' || out.data[i] == '\n');
     struct finding obstacle;

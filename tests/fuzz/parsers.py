@@ -1,7 +1,8 @@
 """For each fuzz target, the source files of its parser. Its seeds must reach 80 % of their lines."""
 SOURCES = {
     "accounts": ["storages/core/keyspace/accounts.c", "storages/core/acl/users.c"],
-    "admin": [f"src/admin/core/{name}.c" for name in ("address", "answer", "copy", "restore_plan", "sides", "text", "view")],
+    "admin": [f"src/admin/core/{name}.c" for name in ("address", "answer", "copy", "restore_plan", "sides", "text",
+        "url", "view")],
     "all_keys": ["src/replica/remote/all_keys.c", "storages/shards/slot_walk.c"],
     "attribute_filter": [f"storages/vector_set/attribute_{name}.c" for name in ("filter", "filter_parse", "scan")],
     "bootstrap_plan": ["src/server/config/bootstrap_plan.c"],

@@ -30,7 +30,7 @@ class Admin:
         assert target
         self.target = target
         self.environment = {name: value for name, value in os.environ.items()
-                            if name != "REDISCLI_AUTH" and not name.startswith("HAMOK_")}
+                            if not name.endswith("CLI_AUTH") and not name.startswith("HAMOK_")}
         self.environment.update(HAMOK_SERVER=build.SERVER, **environment)
         self.directory = scope.directory()
 

@@ -23,6 +23,7 @@ SAMPLE_VALUES = {r"\b5312:7\b": r"\d+:\d+",
                  "…": ".*",
                  r"backup-20231114T221320Z-250-1a2b3c4d": r"backup-[\w.-]+"}
 SAMPLE = re.compile("|".join(f"({sample})" for sample in SAMPLE_VALUES))
+CHOSEN_NODE = re.compile(r"^Using the node \S+\n", re.M)  # of `hamok cli`, which the examples omit
 QUESTION = b"[y/N] "
 # These report a state that may take a moment to settle, such as a subscription, so they are repeated.
 STATUS_COMMANDS = re.compile(r"RAFT STATUS|INFO raft|INFO replication|INFO cluster|REBALANCE STATUS|CKQUORUM|"
@@ -112,7 +113,7 @@ def run_in_terminal(arguments, agrees=False, **options):
                 process.kill()
     os.close(ours)
     os.close(theirs)
-    return process.returncode, output.decode(errors="replace").replace("\r", "")
+    return process.returncode, CHOSEN_NODE.sub("", output.decode(errors="replace").replace("\r", ""))
 
 
 def check_step(step, execute):

@@ -5,127 +5,171 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
-#include "src/admin/files.h"
-#include "src/admin/secrets.h"
+#include "base/memory.h"
 #include "src/admin/setup.h"
 #include "src/admin/terminal.h"
 
 enum { CONNECT_TIMEOUT_MS = 5000 };
 
-/* The sources come first. */
-enum setting { SETUP, URL, SOCKET, USER, PASSWORD_FILE, CA, CERTIFICATE, KEY, SETTING_COUNT };
-
-const struct option_row target_options[] = {
-    [SETUP] = {"--setup", "DIR", "the directory that hamok-init has written", "HAMOK_SETUP"},
-    [URL] = {"--url", "URL", "redis[s]://[USER@]HOST[:PORT][,HOST...]", "HAMOK_URL"},
-    [SOCKET] = {"--socket", "PATH", "the Unix socket of one node", "HAMOK_SOCKET"},
-    [USER] = {"--user", "NAME", "the ACL user; admin for a set-up", "HAMOK_USER"},
-    [PASSWORD_FILE] = {"--password-file", "FILE", "replaces REDISCLI_AUTH", "HAMOK_PASSWORD_FILE"},
-    [CA] = {"--cacert", "FILE", "the CA of the nodes' certificates", "HAMOK_CACERT"},
-    [CERTIFICATE] = {"--cert", "FILE", "a client certificate", "HAMOK_CERT"},
-    [KEY] = {"--key", "FILE", "its private key", "HAMOK_KEY"},
-    [SETTING_COUNT] = {0},
-};
+#define DEFAULT_SETUP "hamok-setup"
 
 /* Those of the Debian package and the image, with `admin-socket yes`. */
 static const char *const admin_sockets[] = {"/var/lib/hamok/admin.sock", "/data/admin.sock"};
 
-static const char *variable(const char *name) {
-    const char *value = getenv(name);
-    return value == NULL || value[0] == '\0' ? NULL : formatted("%s", value);
+static struct options options;
+static const char **const values = options.values;
+static struct url url;
+
+static bool has(enum target_option option) {
+    return values[option] != NULL;
 }
 
-static const char *setting(enum setting which) {
-    return variable(target_options[which].variable);
+static bool has_any(enum target_option first, enum target_option last) {
+    for (enum target_option option = first; option <= last; option++)
+        if (has(option)) return true;
+    return false;
 }
 
-static void store(enum setting which, const char *value) {
-    setenv(target_options[which].variable, value, 1);
-}
-
-static void store_options(const struct invocation *invocation) {
-    bool has_source = false;
-    for (enum setting which = SETUP; which <= SOCKET; which++)
-        has_source |= invocation_option(invocation, target_options[which].name) != NULL;
-    for (enum setting which = SETUP; which < SETTING_COUNT; which++) {
-        const char *value = invocation_option(invocation, target_options[which].name);
-        if (value != NULL)
-            store(which, value);
-        else if (has_source && which <= SOCKET)
-            unsetenv(target_options[which].variable);
-    }
-}
+/* --- The source ------------------------------------------------------------------------------- */
 
 /* A source that we may not look at still counts, so that another one is not used in its place. */
 static bool may_exist(const char *path) {
     return access(path, F_OK) == 0 || errno == EACCES;
 }
 
-bool target_is_named(const struct invocation *invocation) {
-    store_options(invocation);
-    int count = (setting(SETUP) != NULL) + (setting(URL) != NULL) + (setting(SOCKET) != NULL);
+static struct address named_host(uint16_t port) {
+    struct address address;
+    if (!address_parse(&address, bytes_of_text(values[OPTION_HOST]), port))
+        misuse("write it like -h a.example -p 6379, or use --url", "the host is invalid");
+    return address;
+}
+
+/* The user has not named this set-up, so its password goes to another host only if the CA vouches
+ * for that host, and the user has given no password. */
+static bool default_setup_applies(void) {
+    if (!may_exist(DEFAULT_SETUP)) return false;
+    if (!has(OPTION_HOST)) return true;
+    struct address address = named_host(DEFAULT_PORT);
+    if (may_exist(formatted(DEFAULT_SETUP "/%s", address.host))) return true;
+    if (!has_any(OPTION_PASSWORD, OPTION_PASSWORD_FILE) && options_password_variable() == NULL &&
+        !has_any(OPTION_CA, OPTION_CA_DIRECTORY) && !has(OPTION_INSECURE) &&
+        setup_has_tls(DEFAULT_SETUP))
+        return true;
+    fprintf(stderr, "Not using ./" DEFAULT_SETUP ", which has no machine %s\n", address.host);
+    return false;
+}
+
+static bool find_source(void) {
+    int count = has(OPTION_SETUP) + has(OPTION_URL) + has(OPTION_SOCKET);
     if (count > 1)
         misuse("use only one of --setup, --url and --socket, or of their variables",
                "more than one cluster is named");
-    if (count == 1) return true;
-    if (may_exist("hamok-setup")) {
-        store(SETUP, "hamok-setup");
-        return true;
-    }
-    for (size_t i = 0; i < COUNT_OF(admin_sockets); i++) {
+    if (count == 0 && default_setup_applies()) values[OPTION_SETUP] = DEFAULT_SETUP;
+    if (has_any(OPTION_SETUP, OPTION_PORT)) return true;
+    for (size_t i = 0; i < COUNT_OF(admin_sockets) && !has(OPTION_TLS); i++) {
         if (access(admin_sockets[i], F_OK) != 0) continue;
         fprintf(stderr, "Using the node at %s\n", admin_sockets[i]);
-        store(SOCKET, admin_sockets[i]);
+        values[OPTION_SOCKET] = admin_sockets[i];
         return true;
     }
     return false;
 }
 
-void target_default_to_localhost(const struct invocation *invocation) {
-    if (target_is_named(invocation)) return;
-    bool has_tls = setting(CA) != NULL || setting(CERTIFICATE) != NULL;
-    store(URL, has_tls ? "rediss://localhost:6379" : "redis://localhost:6379");
-    fprintf(stderr, "Without --setup or --url, the default is %s\n", setting(URL));
-    terminal_set_options(formatted(" --url %s", setting(URL)));
+static bool is_read, is_named;
+
+bool target_is_named(const struct invocation *invocation) {
+    if (is_read) return is_named;
+    options = options_read(invocation, true);
+    is_read = true;
+    return is_named = find_source();
 }
 
-/* These three return whether the target uses TLS. */
-static bool use_url(struct target *target, bool is_option) {
-    struct url url;
-    const char *error = url_parse(&url, bytes_of_text(setting(URL)));
+void target_default_to_localhost(const struct invocation *invocation) {
+    if (target_is_named(invocation)) return;
+    bool has_tls = has_any(OPTION_TLS, OPTION_CIPHERSUITES);
+    values[OPTION_URL] = has_tls ? "rediss://localhost:6379" : "redis://localhost:6379";
+    is_named = options.is_argument[OPTION_URL] = true;
+    terminal_set_options(options_text(&options, false));
+    fprintf(stderr, "Without --setup or --url, the default is %s\n", values[OPTION_URL]);
+}
+
+/* --- The settings of each source. These return whether it uses TLS ---------------------------- */
+
+static bool use_url(struct target *target) {
+    const char *error = url_parse(&url, bytes_of_text(values[OPTION_URL]));
     if (error != NULL)
-        misuse("write it like redis://a.example:6379, or rediss://admin@a.example for TLS",
+        misuse("write it like redis://a.example:6379, or rediss://a.example for TLS",
                "the URL is invalid: %s", error);
-    if (url.password[0] != '\0' && is_option)
-        misuse("put the password into REDISCLI_AUTH, or the whole URL into HAMOK_URL",
-               "--url has a password, which other users can see in the list of processes");
+    url_settle(&url, target->user,
+               target->password != NULL ? target->password : options_password_variable());
+    if (url.password[0] != '\0' && options.is_argument[OPTION_URL])
+        misuse("put the password into REDISCLI_AUTH, or the whole URL into HAMOK_URL. Name a user "
+               "with --user",
+               "the URL has a password, which other users can see in the list of processes");
     memcpy(target->seeds, url.hosts, sizeof(url.hosts));
     target->seed_count = url.host_count;
     if (url.user[0] != '\0' && target->user != NULL && strcmp(url.user, target->user) != 0)
         misuse("remove one of them", "the URL and --user or HAMOK_USER name different users");
-    if (url.user[0] != '\0') target->user = formatted("%s", url.user);
-    if (url.password[0] != '\0') target->password = formatted("%s", url.password);
+    if (url.user[0] != '\0') target->user = url.user;
+    if (url.password[0] != '\0' && target->password == NULL) target->password = url.password;
+    if (url.database > 0) target->database = url.database;
+    options_apply_url(&url, &target->files, url.has_tls || has(OPTION_TLS));
     return url.has_tls;
 }
 
 static bool use_setup(struct target *target) {
     target->seed_count = setup_list_machines(target->setup, target->seeds);
     if (target->user == NULL) target->user = "admin";
-    const char *password = setup_user_password(target->setup, target->user);
-    if (password != NULL) target->password = password;
+    if (target->password == NULL)
+        target->password = setup_user_password(target->setup, target->user);
     if (!setup_has_tls(target->setup)) return false;
-    if (target->files.ca == NULL) target->files.ca = formatted("%s/ca.crt", target->setup);
+    if (!has_any(OPTION_CA, OPTION_CA_DIRECTORY))
+        target->files.ca = formatted("%s/ca.crt", target->setup);
     return true;
 }
 
 static bool use_socket(struct target *target) {
+    if (has(OPTION_TLS)) misuse("omit --tls, or use -h or --url", "a Unix socket has no TLS");
+    if (has(OPTION_PORT) && strcmp(values[OPTION_PORT], "0") == 0) /* from hamok backup */
+        values[OPTION_HOST] = values[OPTION_PORT] = NULL;
+    if (has_any(OPTION_HOST, OPTION_PORT))
+        misuse("use --setup or --url",
+               "a socket reaches only its own node, so -h and -p do not work");
     target->seed_count = 1;
     target->is_chosen = true;
     snprintf(target->seeds[0].host, HOST_SIZE, "%s", target->socket);
     target->files = (struct tls_files){0};
     return false;
+}
+
+static bool use_host(struct target *target) {
+    target->seeds[target->seed_count++] = (struct address){"localhost", DEFAULT_PORT};
+    return has_any(OPTION_TLS, OPTION_CIPHERSUITES);
+}
+
+/* --- The target ------------------------------------------------------------------------------- */
+
+static int64_t number_of(enum target_option option, int64_t min, int64_t max) {
+    int64_t number = text_number(bytes_of_text(values[option]));
+    if (number < min || number > max)
+        misuse("run: hamok help", "%s needs a number from %lld to %lld",
+               target_options[option].name, (long long)min, (long long)max);
+    return number;
+}
+
+static void choose_node(struct target *target) {
+    struct address address = target->seeds[0];
+    if (has(OPTION_HOST)) address = named_host(address.port);
+    for (size_t i = target->seed_count; i-- > 0 && has(OPTION_HOST);)
+        if (strcmp(target->seeds[i].host, address.host) == 0)
+            address = named_host(target->seeds[i].port);
+    if (has(OPTION_PORT)) address.port = (uint16_t)number_of(OPTION_PORT, 1, UINT16_MAX);
+    target->seeds[0] = address;
+    target->seed_count = 1;
+    target->is_chosen = true;
 }
 
 static void load_tls(struct target *target) {
@@ -134,53 +178,113 @@ static void load_tls(struct target *target) {
         misuse("give both --cert and --key", "a client certificate and its key belong together");
     const char *error;
     target->tls = connection_load_tls(files, &error);
-    if (target->tls == NULL) misuse("check --cacert, --cert and --key", "cannot load %s", error);
+    if (target->tls == NULL)
+        misuse("check the options for TLS, such as --cacert, --cert and --key", "cannot load %s",
+               error);
 }
 
-const struct target *target_open(const struct invocation *invocation) {
+/* A login would replace the admin socket's permissions with those of a user. */
+static void settle_password(struct target *target) {
+    if (target->password == NULL) target->password = options_password_variable();
+    if (target->user == NULL && target->socket != NULL &&
+        strcmp(strrchr(formatted("/%s", target->socket), '/'), "/admin.sock") == 0)
+        target->password = NULL;
+    if (target->user != NULL && target->password == NULL) target->password = "";
+}
+
+static struct target *make_target(void) {
     static struct target target;
-    if (!target_is_named(invocation))
-        misuse("add --setup DIR or --url URL. For a node on this machine: --url redis://localhost",
-               "no cluster is named, and there is no ./hamok-setup and no accessible admin socket");
-    target = (struct target){.setup = setting(SETUP),
-                             .socket = setting(SOCKET),
-                             .user = setting(USER),
-                             .password = variable("REDISCLI_AUTH"),
-                             .files = {setting(CA), setting(CERTIFICATE), setting(KEY)}};
-    bool has_tls = target.setup != NULL ? use_setup(&target)
-                   : target.socket != NULL
-                       ? use_socket(&target)
-                       : use_url(&target, invocation_option(invocation, "--url") != NULL);
-    const char *file = setting(PASSWORD_FILE);
-    if (file != NULL) target.password = secret_read_file(file);
-    if (file != NULL && target.password == NULL)
-        misuse("correct --password-file", "%s does not exist", file);
-    /* A login would replace the admin socket's permissions with those of a user. */
-    if (target.user == NULL && target.socket != NULL &&
-        strcmp(strrchr(formatted("/%s", target.socket), '/'), "/admin.sock") == 0)
-        target.password = NULL;
-    if (target.user != NULL && target.password == NULL) target.password = "";
-    if (has_tls)
+    target = (struct target){.setup = values[OPTION_SETUP],
+                             .socket = values[OPTION_SOCKET],
+                             .user = values[OPTION_USER],
+                             .password = options_password(&options),
+                             .files = options_tls_files(&options),
+                             .sni = values[OPTION_SNI],
+                             .family = has(OPTION_IPV4)   ? AF_INET
+                                       : has(OPTION_IPV6) ? AF_INET6
+                                                          : 0,
+                             .connect_timeout_ms = options_timeout_ms(&options)};
+    bool has_tls = has(OPTION_SOCKET)  ? use_socket(&target)
+                   : has(OPTION_SETUP) ? use_setup(&target)
+                   : has(OPTION_URL)   ? use_url(&target)
+                                       : use_host(&target);
+    if (has_any(OPTION_HOST, OPTION_PORT)) choose_node(&target);
+    if (has(OPTION_DATABASE)) target.database = number_of(OPTION_DATABASE, 0, INT32_MAX);
+    settle_password(&target);
+    if (has_tls || has(OPTION_TLS))
         load_tls(&target);
-    else if (target.files.ca != NULL || target.files.certificate != NULL)
-        misuse("use a URL with rediss://, or omit --cacert, --cert and their variables",
-               "a certificate is given, but the connection would not use TLS");
-    for (const struct option_row *row = target_options; row->name != NULL; row++)
-        if (invocation_option(invocation, row->name) != NULL)
-            terminal_set_options(formatted("%s %s %s", terminal_options(), row->name,
-                                           shell_word(invocation_option(invocation, row->name))));
+    else if (target.socket == NULL && has_any(OPTION_CA, OPTION_CIPHERSUITES))
+        misuse("add --tls, or omit --cacert, --cert, the other options for TLS and their variables",
+               "an option for TLS is given, but the connection would not use TLS");
     return &target;
 }
 
+static void show_user(void) {
+    terminal_set_options(options_text(&options, true));
+}
+
+const struct target *target_open(const struct invocation *invocation) {
+    if (!target_is_named(invocation))
+        misuse("add --setup DIR, --url URL or -h HOST. For a node on this machine: -h localhost",
+               "no cluster is named, and there is no ./hamok-setup and no accessible admin socket");
+    if (has(OPTION_PASSWORD) && !has(OPTION_NO_WARNING))
+        fputs("Warning: Using a password with '-a' or '-u' option on the command line interface "
+              "may not be safe.\n",
+              stderr);
+    const struct target *target = make_target();
+    for (size_t i = 0; i < OPTION_COUNT; i++) { /* for the `hamok cli` of hamok-backup */
+        const char *name = target_options[i].variable;
+        if (name != NULL) has(i) ? setenv(name, values[i], 1) : unsetenv(name);
+    }
+    return target;
+}
+
+const struct target *target_of_redis_cli(const char *const *words, const struct address *address) {
+    size_t count = 0, used = 1;
+    while (words[count] != NULL)
+        count++;
+    struct invocation invocation = {.options =
+                                        memory_allocate((count + 1) * sizeof(*invocation.options))};
+    for (const char *error; *words != NULL && used > 0; words += used) {
+        const struct option_row *row = option_find(target_options, *words);
+        used = row == NULL || row == &target_options[OPTION_SETUP]
+                   ? 0
+                   : invocation_add_option(&invocation, row, words, &error);
+    }
+    options = options_read(&invocation, false);
+    memory_release(invocation.options);
+    if (used == 0) return NULL;
+    options.is_argument[OPTION_URL] = false; /* The words come from a variable. */
+    values[OPTION_HOST] = has(OPTION_SOCKET) ? NULL : formatted("%s", address_text(address).text);
+    values[OPTION_PORT] = NULL;
+    struct target *target = make_target();
+    target->skips_host_name = true;
+    return target;
+}
+
+/* Behind a router, the other members are reached by their own names. */
+static const char *sni_of(const struct target *target, const struct address *address) {
+    bool applies = address_is_numeric(address);
+    for (size_t i = 0; i < target->seed_count; i++)
+        applies |= strcmp(target->seeds[i].host, address->host) == 0;
+    return applies ? target->sni : NULL;
+}
+
 struct endpoint target_endpoint(const struct target *target, const struct address *address) {
-    struct endpoint endpoint = {*address,         target->socket, target->user,
-                                target->password, target->tls,    target->spare_password};
-    endpoint.connect_timeout_ms = target->connect_timeout_ms;
     const char *own = target->setup != NULL && strcmp(target->user, "admin") == 0
                           ? setup_witness_password(target->setup, address->host)
                           : NULL;
-    if (own != NULL) endpoint.password = own;
-    return endpoint;
+    return (struct endpoint){.address = *address,
+                             .socket = target->socket,
+                             .user = target->user,
+                             .password = own != NULL ? own : target->password,
+                             .tls = target->tls,
+                             .spare_password = target->spare_password,
+                             .sni = sni_of(target, address),
+                             .skips_host_name = target->skips_host_name,
+                             .family = target->family,
+                             .connect_timeout_ms = target->connect_timeout_ms,
+                             .on_login = url.is_ambiguous ? show_user : NULL};
 }
 
 struct connection *target_connect(const struct target *target, const struct address *address) {

@@ -1,13 +1,7 @@
-/* target.h: the cluster that the user means, and how to log in to it.
- *
- * It is read from the environment alone. The options are stored there first, so that a `hamok` that
- * this program starts has the same target, and no secret is in its arguments. */
+/* target.h: the cluster that the user means, and how to log in to it. */
 #pragma once
 
-#include "src/admin/client/connection.h"
-#include "src/admin/command.h"
-
-extern const struct option_row target_options[];
+#include "src/admin/client/options.h"
 
 struct target {
     const char *setup;  /* the set-up directory, or NULL */
@@ -15,11 +9,14 @@ struct target {
     struct address seeds[URL_HOSTS_MAX];
     size_t seed_count;
     bool is_chosen;              /* -h, -p or a socket names one node, which is the only seed */
-    int connect_timeout_ms;      /* 0 unless the user has given one; see struct endpoint */
+    int64_t database;            /* of -n or the URL */
     const char *user, *password; /* may be NULL */
-    const char *spare_password;  /* see struct endpoint */
     struct tls_files files;
     struct ssl_ctx_st *tls;
+    /* See struct endpoint. */
+    const char *spare_password, *sni;
+    bool skips_host_name;
+    int family, connect_timeout_ms;
 };
 
 /* Whether the options, the environment or this machine's files name a cluster. */
@@ -28,6 +25,11 @@ bool target_is_named(const struct invocation *invocation);
 void target_default_to_localhost(const struct invocation *invocation);
 /* It contacts no server, and ends the program if the settings are wrong. Call it once. */
 const struct target *target_open(const struct invocation *invocation);
+/* In its place: the node that redis-cli would reach with these options, which end with NULL, and
+ * with -h and -p for the address. No host name is verified, and neither a set-up nor a variable
+ * HAMOK_* applies. NULL if a word is not one of redis-cli's connection options. */
+const struct target *target_of_redis_cli(const char *const *words, const struct address *address);
+
 /* How to reach a node. A witness of the set-up has its own password. */
 struct endpoint target_endpoint(const struct target *target, const struct address *address);
 /* A connection that has logged in. A failure ends the program. */

@@ -1,21 +1,71 @@
 /* cli.c: `hamok cli`. It logs in once itself, because redis-cli does not check that a certificate
- * has the host's name, and goes on after a failed login. */
+ * has the host's name, and goes on after a failed login. redis-cli then gets the same IP address
+ * and TLS name, so that it reaches the same server. */
+#include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/memory.h"
 #include "src/admin/commands.h"
-#include "src/admin/core/text.h"
 #include "src/admin/programs.h"
 #include "src/admin/survey.h"
 #include "src/admin/terminal.h"
 
-enum { OWN_WORDS_MAX = 24 };
+enum { OWN_WORDS_MAX = 32, REPLY_TIMEOUT_MS = 1500 };
 
-/* The options of redis-cli that take a value. */
-static const char with_value[] =
-    " -h -p -s -a -u -r -i -n -d -D -X -t --pass --sni --cacertdir --tls-ciphers --tls-ciphersuites"
-    " --rdb --functions-rdb --pipe-timeout --pattern --quoted-pattern --count --eval --lru-test"
-    " --memkeys-samples --intrinsic-latency --show-pushes ";
+static struct address choose_node(const struct invocation *invocation,
+                                  const struct target *target) {
+    bool needs_leader = invocation_option(invocation, "--leader") != NULL;
+    struct address address =
+        survey_data_node(target, needs_leader ? SURVEY_LEADER : SURVEY_ANY, NULL);
+    if (isatty(STDERR_FILENO) && target->socket == NULL && (needs_leader || target->seed_count > 1))
+        fprintf(stderr, "Using the %s %s\n", needs_leader ? "leader" : "node",
+                address_text(&address).text);
+    return address;
+}
+
+/* redis-cli would send such a word to the server, after a login without TLS. */
+static void refuse_late_tls(const struct invocation *invocation) {
+    for (size_t i = 0; i + invocation->literal_count < invocation->count; i++)
+        if (strcmp(invocation->arguments[i], "--tls") == 0)
+            misuse("put --tls before the Redis command. If it is an argument, put -- there",
+                   "--tls follows the Redis command, so the connection would not use TLS");
+}
+
+static bool resolves_to(const struct address *address, const char *ip) {
+    struct connection *lookup = connection_open(&(struct endpoint){*address}, REPLY_TIMEOUT_MS);
+    while (connection_ip_count(lookup) == 0 && connection_failure(lookup) == FAILURE_NONE)
+        connection_poll(&lookup, 1, -1);
+    bool is_same = false;
+    for (size_t i = 0; i < connection_ip_count(lookup); i++)
+        is_same |= strcmp(connection_ip(lookup, i).ip, ip) == 0;
+    connection_close(lookup);
+    return is_same;
+}
+
+/* HELLO needs no permission, so a restricted user causes no entry in ACL LOG. */
+static bool is_cluster_port(struct connection *connection) {
+    const redisReply *reply = connection_call(connection, REPLY_TIMEOUT_MS, WORDS("HELLO"));
+    for (size_t i = 0; reply != NULL && i < reply->elements; i++)
+        if (reply->element[i]->str != NULL && strcmp(reply->element[i]->str, "cluster") == 0)
+            return true;
+    return false;
+}
+
+/* Whether two shards have this node's IP address and port, so that a router tells them apart by
+ * the TLS name. redis-cli keeps its one name after a redirect, and would come back here forever. */
+static bool is_behind_router(struct connection *connection, const struct address *peer) {
+    if (!is_cluster_port(connection)) return false;
+    const redisReply *reply =
+        connection_call(connection, REPLY_TIMEOUT_MS, WORDS("INFO", "cluster"));
+    struct bytes info = reply == NULL ? BYTES("") : bytes_of(reply->str, reply->len);
+    struct address other;
+    for (struct bytes line; text_next_numbered(&info, "shard", &line);)
+        if (answer_line_address(line, &other) && other.port == peer->port &&
+            strcmp(other.host, peer->host) != 0)
+            return resolves_to(&other, peer->ip);
+    return false;
+}
 
 static const char **add_option(const char **at, const char *name, const char *value) {
     if (value == NULL) return at;
@@ -24,85 +74,86 @@ static const char **add_option(const char **at, const char *name, const char *va
     return at;
 }
 
-/* Removes one of redis-cli's options from the words, and returns its value or NULL. The options end
- * where the Redis command begins. */
-static const char *take_option(const char **words, const char *name) {
-    const char *value = NULL;
-    while (words[0] != NULL && words[0][0] == '-' && words[1] != NULL) {
-        if (strcmp(words[0], name) != 0) {
-            words += strstr(with_value, formatted(" %s ", words[0])) != NULL ? 2 : 1;
-            continue;
-        }
-        value = words[1];
-        for (size_t i = 0; (words[i] = words[i + 2]) != NULL;)
-            i++;
-    }
-    return value;
+static const char **add_tls(const char **at, const struct tls_files *files, const char *sni) {
+    *at++ = "--tls";
+    if (files->is_insecure) *at++ = "--insecure";
+    at = add_option(at, "--sni", sni);
+    at = add_option(at, "--cacert", files->ca);
+    at = add_option(at, "--cacertdir", files->ca_directory);
+    at = add_option(at, "--cert", files->certificate);
+    at = add_option(at, "--key", files->key);
+    at = add_option(at, "--tls-ciphers", files->ciphers);
+    return add_option(at, "--tls-ciphersuites", files->ciphersuites);
 }
 
-static struct address choose_node(const struct target *target, const char **words) {
-    const char *host = take_option(words, "-h"), *port = take_option(words, "-p");
-    if (take_option(words, "-s") != NULL || take_option(words, "-u") != NULL)
-        misuse("use --socket or --url", "-s and -u would send the password to another server");
-    struct address address = target->seeds[0];
-    if (host == NULL && port == NULL) return survey_data_node(target, SURVEY_ANY, NULL);
-    if (target->socket != NULL) {
-        if (port != NULL && strcmp(port, "0") == 0) return address; /* from hamok backup */
-        misuse("use --setup or --url",
-               "a socket reaches only its own node, so -h and -p do not work");
+static const char **add_node(const char **at, const struct target *target,
+                             const struct address *address) {
+    struct endpoint endpoint = target_endpoint(target, address);
+    struct connection *connection = target_connect(target, address);
+    if (endpoint.password == NULL || connection_needs_no_password(connection))
+        unsetenv("REDISCLI_AUTH");
+    else
+        setenv("REDISCLI_AUTH", endpoint.password, 1);
+    unsetenv("VALKEYCLI_AUTH");
+    at = add_option(at, "--user", target->user);
+    at = add_option(at, "-s", target->socket);
+    if (target->socket == NULL) {
+        struct address peer = connection_peer(connection);
+        const char *sni = target->tls == NULL ? NULL : endpoint_sni(&endpoint);
+        bool follows_redirects = sni == NULL || !is_behind_router(connection, &peer);
+        if (!follows_redirects)
+            fputs("Behind a router, redis-cli cannot follow MOVED. Name the key's node with -h.\n",
+                  stderr);
+        *at++ = follows_redirects ? "-c" : "-e";
+        at = add_option(at, "-h", formatted("%s", peer.ip));
+        at = add_option(at, "-p", formatted("%u", peer.port));
+        if (target->tls != NULL)
+            at = add_tls(at, &target->files, sni == NULL ? NULL : formatted("%s", sni));
     }
-    for (size_t i = 0; i < target->seed_count && host != NULL; i++)
-        if (strcmp(target->seeds[i].host, host) == 0) address = target->seeds[i];
-    struct address named;
-    if (!address_parse(&named, bytes_of_text(host != NULL ? host : address.host), address.port) ||
-        !address_make(&address, bytes_of_text(named.host),
-                      port != NULL ? text_number(bytes_of_text(port)) : named.port))
-        misuse("write it like: hamok cli -h a.example -p 6379", "the host or port is invalid");
-    return address;
+    connection_close(connection);
+    return at;
 }
 
 static int run(const struct invocation *invocation) {
     target_default_to_localhost(invocation);
     const struct target *target = target_open(invocation);
-    struct address address = choose_node(target, invocation->arguments);
-    const char *password = target_endpoint(target, &address).password;
-    struct connection *connection = target_connect(target, &address);
-    if (password == NULL || connection_needs_no_password(connection))
-        unsetenv("REDISCLI_AUTH");
-    else
-        setenv("REDISCLI_AUTH", password, 1);
-    unsetenv("VALKEYCLI_AUTH");
-    connection_close(connection);
+    if (target->tls == NULL && target->socket == NULL) refuse_late_tls(invocation);
+    struct address address = choose_node(invocation, target);
 
     static const char **words; /* reachable for a leak checker */
     const char **at = words =
         memory_allocate_zeroed((OWN_WORDS_MAX + invocation->count) * sizeof(*words));
     *at++ = "redis-cli";
-    at = add_option(at, "-s", target->socket);
-    if (target->socket == NULL) {
-        *at++ = "-c";
-        at = add_option(at, "-h", address.host);
-        at = add_option(at, "-p", formatted("%u", address.port));
-    }
-    if (target->tls != NULL) *at++ = "--tls";
-    at = add_option(at, "--user", target->user);
-    at = add_option(at, "--cacert", target->files.ca);
-    at = add_option(at, "--cert", target->files.certificate);
-    at = add_option(at, "--key", target->files.key);
-    for (size_t i = 0; invocation->arguments[i] != NULL; i++)
+    at = add_node(at, target, &address);
+    if (target->database > 0)
+        at = add_option(at, "-n", formatted("%lld", (long long)target->database));
+    if (invocation_option(invocation, "-2") != NULL) *at++ = "-2";
+    if (invocation_option(invocation, "-3") != NULL) *at++ = "-3";
+    for (size_t i = 0; i < invocation->count; i++)
         *at++ = invocation->arguments[i];
     program_replace(words);
 }
+
+static const struct option_row options[] = {
+    {"--leader", NULL, "run it on the leader"},
+    {0},
+};
 
 const struct command cli_command = {
     .name = "cli",
     .arguments = "[ARGUMENT...]",
     .summary = "run redis-cli with the connection settings",
-    .details =
-        "Runs redis-cli with these arguments on the node that the URL names, or on a data node\n"
-        "that serves. -h HOST and -p PORT choose another node. After --, no argument is taken\n"
-        "for an option of hamok.\n",
+    .details = "Runs redis-cli with these arguments on the node that -h, -p or the URL names, or "
+               "on a data\n"
+               "node that serves. Put options before the Redis command. After --, no word of that "
+               "command\n"
+               "is taken for an option such as --user.\n",
+    .options = options,
     .arguments_max = SIZE_MAX,
-    .passes_options = true,
+    .passed_options =
+        " -r -i -d -D -X --rdb --functions-rdb --pipe-timeout --pattern --quoted-pattern --count "
+        "--eval"
+        " --lru-test --memkeys-samples --keystats-samples --hotkeys-count --cursor --top --name"
+        " --intrinsic-latency --show-pushes ",
     .run = run,
 };

@@ -306,7 +306,7 @@ static bool find_redis(const struct invocation *invocation) {
     source->user = invocation_option(invocation, "--source-user");
     if (source->user == NULL && user[0] != '\0') source->user = user;
     if (password[0] != '\0') source->password = password;
-    if (strcmp(tls, "yes") == 0) source->tls = move_load_tls(invocation);
+    if (strcmp(tls, "yes") == 0) source->tls = move_load_tls(invocation, (struct tls_files){0});
     return true;
 }
 

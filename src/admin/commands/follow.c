@@ -5,6 +5,7 @@
 #include "src/admin/client/request.h"
 #include "src/admin/commands.h"
 #include "src/admin/core/text.h"
+#include "src/admin/core/url.h"
 #include "src/admin/files.h"
 #include "src/admin/move.h"
 #include "src/admin/rewrite.h"
@@ -22,17 +23,34 @@ static _Noreturn void fail_on(const struct remote *remote) {
 
 /* --- Finding Redis ---------------------------------------------------------------------------- */
 
+static struct url url;
+
+static void refuse_password(void) {
+    if (url.password[0] != '\0')
+        misuse("put the password into SOURCE_AUTH, or leave it out to be asked. Name a user with "
+               "--source-user",
+               "the URL has a password, which other users can see in the list of processes");
+}
+
+static void ask_password(struct remote *redis) {
+    if (!isatty(STDIN_FILENO)) {
+        refuse_password();
+        fail("put it into SOURCE_AUTH, or a Sentinel's into SENTINEL_AUTH", "%s needs a password",
+             remote_name(redis));
+    }
+    redis->endpoint.password = secret_read(formatted("the password of %s", remote_name(redis)));
+}
+
+/* Only the password can show that the word of WORD@HOST is a user. */
 static void log_in(struct remote *redis) {
     struct endpoint *endpoint = &redis->endpoint;
     endpoint->password = secret("SOURCE_AUTH");
-    bool lacks_password =
-        endpoint->password == NULL &&
-        (endpoint->user != NULL || (!remote_refresh(redis) && redis->failure == FAILURE_LOGIN));
-    if (lacks_password && !isatty(STDIN_FILENO))
-        fail("put it into SOURCE_AUTH, or a Sentinel's into SENTINEL_AUTH", "%s needs a password",
-             remote_name(redis));
-    if (lacks_password)
-        endpoint->password = secret_read(formatted("the password of %s", remote_name(redis)));
+    if (endpoint->password == NULL && (endpoint->user != NULL || url.is_ambiguous ||
+                                       (!remote_refresh(redis) && redis->failure == FAILURE_LOGIN)))
+        ask_password(redis);
+    if (url.user[0] == '\0') url_settle(&url, endpoint->user, endpoint->password);
+    refuse_password();
+    if (endpoint->user == NULL && url.user[0] != '\0') endpoint->user = url.user;
     if (!remote_refresh(redis)) fail_on(redis);
     /* A needless masterauth would break the link. */
     if (connection_needs_no_password(redis->connection)) endpoint->password = NULL;
@@ -40,13 +58,14 @@ static void log_in(struct remote *redis) {
 
 /* The master that a Sentinel names, or else the first host that answers. A Sentinel may have no
  * password, its own, or that of Redis. */
-static void find_master(struct remote *redis, const struct url *url, const char *name) {
+static void find_master(struct remote *redis, const char *name) {
     static struct remote host; /* reachable for a leak checker */
-    host.endpoint =
-        (struct endpoint){.password = secret("SENTINEL_AUTH"), .tls = redis->endpoint.tls};
+    host.endpoint = redis->endpoint;
+    host.endpoint.user = NULL;
+    host.endpoint.password = secret("SENTINEL_AUTH");
     for (size_t i = 0;; i++) {
-        if (i == url->host_count) fail_on(&host);
-        redis->endpoint.address = host.endpoint.address = url->hosts[i];
+        if (i == url.host_count) fail_on(&host);
+        redis->endpoint.address = host.endpoint.address = url.hosts[i];
         if (remote_refresh(&host) || host.failure >= FAILURE_REFUSED) break;
     }
     struct bytes info = host.info;
@@ -195,18 +214,18 @@ static void start(const struct invocation *invocation, struct move *move, bool d
 }
 
 static struct move *open_both(const struct invocation *invocation) {
-    struct url url;
     const char *error = url_parse(&url, bytes_of_text(invocation->arguments[0]));
     if (error != NULL) misuse("write it like redis://old.example", "the URL is invalid: %s", error);
-    if (url.password[0] != '\0')
-        misuse("put the password into SOURCE_AUTH, or leave it out to be asked",
-               "the URL has a password, which other users can see in the list of processes");
+    if (!url.is_ambiguous) refuse_password();
+    struct tls_files files = {0};
+    options_apply_url(&url, &files, url.has_tls);
+    if (url.database > 0) progress("Note: the URL names a database, but all databases are copied");
     struct move *move = move_open(invocation);
     struct endpoint *source = &move->redis.endpoint;
     source->user = invocation_option(invocation, "--source-user");
-    if (source->user == NULL && url.user[0] != '\0') source->user = formatted("%s", url.user);
-    source->tls = url.has_tls ? move_load_tls(invocation) : NULL;
-    find_master(&move->redis, &url, invocation_option(invocation, "--master"));
+    if (source->user == NULL && url.user[0] != '\0') source->user = url.user;
+    source->tls = url.has_tls ? move_load_tls(invocation, files) : NULL;
+    find_master(&move->redis, invocation_option(invocation, "--master"));
     return move;
 }
 

@@ -12,8 +12,10 @@ static const char *synopsis(const char *name, const char *rest) {
 
 static void print_options(const struct option_row *row) {
     for (; row != NULL && row->name != NULL; row++)
-        printf("  %-22s  %s%s\n", synopsis(row->name, row->value), row->help,
-               row->variable == NULL ? "" : formatted(" (%s)", row->variable));
+        printf("  %-22s  %s%s\n",
+               synopsis(row->alias == NULL ? row->name : formatted("%s, %s", row->alias, row->name),
+                        row->value),
+               row->help, row->variable == NULL ? "" : formatted(" (%s)", row->variable));
 }
 
 static void print_command(const char *before, const struct command *command) {
@@ -31,9 +33,9 @@ static void print_overview(void) {
     puts("\nThese options may come before or after any command:");
     print_options(target_options);
     print_options(general_options);
-    puts("\nWithout --setup, --url, --socket or their variables, it uses ./hamok-setup, or else the"
-         "\nadmin socket of a local node. Without those, status, cli and backup use localhost:6379."
-         "\nThe password comes from the set-up, or from REDISCLI_AUTH.");
+    puts("\nWithout --setup, --url, --socket or their variables, it uses ./hamok-setup, or else -h"
+         "\nand -p, or else a local node's admin socket. Without those, status, cli and backup use"
+         "\nlocalhost:6379. The password comes from the set-up, REDISCLI_AUTH or VALKEYCLI_AUTH.");
 }
 
 static void print_option_names(const struct option_row *row) {
@@ -62,7 +64,7 @@ static void print_completion(void) {
     printf("    esac\n    word=${COMP_WORDS[COMP_CWORD]}\n    if [[ $word != -* ]]; then\n"
            "        [[ '");
     for (const struct option_row *row = target_options; row->name != NULL; row++)
-        if (row->value != NULL) printf(" %s", row->name);
+        if (row->value != NULL) printf(" %s", synopsis(row->name, row->alias));
     puts(" ' != *\" ${COMP_WORDS[COMP_CWORD-1]} \"* ]] || return 0\n"
          "        words='' command=${command#help }\n"
          "        for name in \"${commands[@]}\"; do\n"

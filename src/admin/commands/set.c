@@ -150,5 +150,6 @@ const struct command set_command = {
         "with spaces. For a secret such as masterauth, the value - reads standard input.\n",
     .arguments_min = 1,
     .arguments_max = 2 * (size_t)PAIRS_MAX,
+    .takes_pairs = true,
     .run = run,
 };

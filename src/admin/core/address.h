@@ -1,9 +1,9 @@
-/* address.h: hosts with ports, and the URLs that name them. */
+/* address.h: hosts with ports. */
 #pragma once
 
 #include "base/bytes.h"
 
-enum { HOST_SIZE = 256, IP_SIZE = 64, DEFAULT_PORT = 6379, URL_HOSTS_MAX = 32, LOGIN_SIZE = 1024 };
+enum { HOST_SIZE = 256, IP_SIZE = 64, DEFAULT_PORT = 6379, URL_HOSTS_MAX = 32 };
 
 /* A host is in lower case and without brackets. It has no character that is special in a shell or
  * a path, and does not begin with a dash or a dot. */
@@ -26,14 +26,3 @@ struct address_text address_text(const struct address *address);
 bool address_equal(const struct address *a, const struct address *b);
 bool address_is_numeric(const struct address *address);
 bool address_is_loopback(const struct address *address);
-
-struct url {
-    bool has_tls;
-    char user[LOGIN_SIZE], password[LOGIN_SIZE]; /* decoded; empty if absent */
-    struct address hosts[URL_HOSTS_MAX];
-    size_t host_count;
-};
-
-/* Parses redis[s]://[USER[:PASSWORD]@]HOST[:PORT][,HOST[:PORT]...][/0]. Returns NULL, or the fault
- * in words that quote nothing of the URL. */
-const char *url_parse(struct url *url, struct bytes text) MUST_USE;

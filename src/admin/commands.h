@@ -9,6 +9,8 @@
     X(status) \
     X(cli) \
     X(backup) \
+    X(backup_list) \
+    X(backup_verify) \
     X(restore) \
     X(add) \
     X(remove) \

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "src/admin/backup/hamok_backup.h"
 #include "src/admin/client/target.h"
 #include "src/admin/commands.h"
 #include "src/admin/core/text.h"
@@ -132,6 +133,7 @@ static int run(void) {
 
 int main(int count, char **words) {
     signal(SIGPIPE, SIG_IGN);
+    if (strcmp(basename(words[0]), "hamok-backup") == 0) return hamok_backup_main(words + 1);
     /* With other words, -h may have lost its host to an empty variable, and must not succeed. */
     if (count == 2 && strcmp(words[1], "-h") == 0) return print_help();
     invocation.arguments = memory_allocate_zeroed((size_t)count * sizeof(*invocation.arguments));

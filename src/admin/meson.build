@@ -1,8 +1,10 @@
 admin_core_lib = static_library('admin_core',
   'core/address.c',
   'core/answer.c',
+  'core/backup_catalog.c',
   'core/copy.c',
   'core/directives.c',
+  'core/dump_scan.c',
   'core/members.c',
   'core/password_step.c',
   'core/report.c',
@@ -18,6 +20,10 @@ admin_core = declare_dependency(link_with: admin_core_lib, dependencies: [base, 
 
 admin_dependencies = [admin_core, hiredis, openssl, threads]
 admin = declare_dependency(dependencies: admin_dependencies, link_with: static_library('admin',
+  'backup/backup.c',
+  'backup/directory.c',
+  'backup/fetch.c',
+  'backup/hamok_backup.c',
   'client/connection.c',
   'client/options.c',
   'client/request.c',
@@ -39,7 +45,7 @@ admin = declare_dependency(dependencies: admin_dependencies, link_with: static_l
 
 # The program looks for the tools in its own directory, also in the build tree.
 admin_tools = []
-foreach name : ['backup', 'certificates', 'init']
+foreach name : ['certificates', 'init']
   admin_tools += import('fs').copyfile('..' / 'tools' / name, f'hamok-@name@')
 endforeach
 
@@ -47,6 +53,8 @@ hamok = executable('hamok',
   'commands.c',
   'commands/add.c',
   'commands/backup.c',
+  'commands/backup_list.c',
+  'commands/backup_verify.c',
   'commands/cli.c',
   'commands/cut_over.c',
   'commands/follow.c',
@@ -60,3 +68,9 @@ hamok = executable('hamok',
   'main.c',
   dependencies: admin, link_depends: admin_tools, override_options: cold_options, install: true,
   c_args: '-DHAMOK_VERSION="' + meson.project_version() + '"')
+
+if hiredis.found()
+  custom_target(command: ['ln', '-sf', 'hamok', '@OUTPUT@'], output: 'hamok-backup', depends: hamok,
+    build_by_default: true)
+  install_symlink('hamok-backup', pointing_to: 'hamok', install_dir: get_option('bindir'))
+endif

@@ -7,7 +7,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -16,7 +15,7 @@
 
 enum { PIECE_BYTES = 4096, KEEP_ALIVE_MS = 300 };
 
-const char *program_self(void) {
+static const char *program_self(void) {
     char path[PATH_MAX];
     ssize_t size = readlink("/proc/self/exe", path, sizeof(path));
     if (size < 0) fail("mount /proc", "cannot find this program's directory: %s", strerror(errno));
@@ -32,17 +31,6 @@ const char *program_sibling(const char *name) {
         if (access(path, X_OK) == 0) return path;
     }
     return name;
-}
-
-/* REDIS_CLI is split at spaces, so it cannot hold this program's path. */
-const char *program_prepare_backup(void) {
-    const char *self = program_self(), *name = strrchr(self, '/') + 1, *path = getenv("PATH");
-    setenv("PATH",
-           formatted("%.*s:%s", (int)(name - self), self, path == NULL ? "/usr/bin:/bin" : path),
-           1);
-    setenv("REDIS_CLI", formatted("%s cli", name), 1);
-    setenv("HAMOK_SERVER", program_sibling("hamok-server"), 0);
-    return program_sibling("hamok-backup");
 }
 
 void program_replace(const char *const *words) {

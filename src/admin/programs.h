@@ -3,12 +3,8 @@
 
 #include "base/buffer.h"
 
-/* This program's own path. */
-const char *program_self(void);
-/* The path of hamok-server, hamok-backup or hamok-init from the same installation or build. */
+/* The path of hamok-server or hamok-init from the same installation or build. */
 const char *program_sibling(const char *name);
-/* The path of hamok-backup, with an environment in which it connects through `hamok cli`. */
-const char *program_prepare_backup(void);
 
 /* `words` ends with NULL. A first word without a slash is searched in PATH. */
 _Noreturn void program_replace(const char *const *words);

@@ -14,6 +14,10 @@ if meson.can_run_host_binaries() and get_option('b_sanitize') == 'none' and not 
     output: 'hamok.1', install: true, install_dir: get_option('mandir') / 'man1')
   custom_target('completion', command: [hamok, 'help', 'completion'], capture: true, output: 'hamok',
     install: true, install_dir: get_option('datadir') / 'bash-completion/completions')
+  backup_help = custom_target(command: ['bash', '-c', 'exec -a hamok-backup "$0" --help', hamok], capture: true,
+    output: 'help-backup')
+  custom_target(command: [write_manual, 'tool', backup_help], capture: true,
+    output: 'hamok-backup.1', install: true, install_dir: get_option('mandir') / 'man1')
   foreach name : tool_names
     script = files('..' / 'tools' / name)
     tool_help = custom_target(command: [find_program(script), '--help'], depend_files: script,

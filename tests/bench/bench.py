@@ -27,6 +27,7 @@ import consensus
 import contenders
 import discovery
 import encrypted
+import fetching
 import following
 import fragmentation
 import growth
@@ -273,6 +274,7 @@ PARTS = {
     "stream": streaming.measure_stream,
     "restart": operations.measure_restart,
     "restore": restoring.measure_restore,
+    "fetch": fetching.measure_fetch,
     "following": following.measure_following,
     "full-sync": following.measure_full_sync,
     "waiting": waiting.measure_waiting,
@@ -455,7 +457,7 @@ def parse_options(arguments):
     parser.add_argument("--megabytes", type=positive(int), default=witness.MEGABYTES,
                         help="witness, fragmentation (at most 200): the size of the data whose memory is measured")
     parser.add_argument("--restore-megabytes", type=positive(int), default=restoring.MEGABYTES,
-                        help="restore: the size of the file")
+                        help="restore, fetch: the size of the file")
     parser.add_argument("--elements", type=int, default=growth.SIZES[-1],
                         help="growth, slot-index: how far the data grows")
     parser.add_argument("--plot", metavar="FILE", help="draw what growth costs there, as an SVG")

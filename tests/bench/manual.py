@@ -14,7 +14,8 @@ OWN_BLOCKS = {"workloads": ["workloads", "workloads-leader", "workloads-cpu"], "
               "broad": ["broad", "broad-memory"],
               **{part: [part] for part in ("peers", "etcd", "latency", "restart", "vectors", "shards",
                                            "migration", "after-load", "write-cache", "slow-script", "disk-space",
-                                           "everysec", "memory-only", "restore", "vector-sets", "read-modes")}}
+                                           "everysec", "memory-only", "restore", "fetch", "vector-sets",
+                                           "read-modes")}}
 README_BLOCKS = {"workloads": "workloads-summary"}
 # A table, and the line that names its version and machine if they are not those of the block `machine`.
 BLOCK = re.compile(r"<!-- ([\w-]+) -->\n\n(\|.*?)(?:\n\n\*(Hamok [^\n]*)\.\*)?\n\n<!-- END -->", re.DOTALL)

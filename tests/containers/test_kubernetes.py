@@ -385,11 +385,17 @@ def test_upgrade_from_the_last_release(site, old_release):
              "--set image.repository=localhost/hamok,image.tag=0.24.0,shards=2,shutdownDelaySeconds=0")
     site.fill()
     expect(site.cli("hamok-0", "ACL SETUSER reports on nopass"), "OK", "a user")
+    site.run(f"helm upgrade hamok {chart} --reuse-values --set backup.enabled=true,backup.keep=2\n"
+             "kubectl create job late --from=cronjob/hamok-backup --dry-run=client -o json > late.json")
+    (oldest,) = site.back_up()
     site.run(f"{HELM_UPGRADE} --wait")
     site.expect_spread(2, "with the new chart and the old image")
     expect(versions(), {"0.24.0"}, "the servers")
-    site.run(f"{HELM_UPGRADE} --set backup.enabled=true")
-    check(site.back_up()[0].startswith("backup-"), "the backup of the old servers is of one moment")
+    # A job of the old chart whose pod starts after the upgrade.
+    site.run("kubectl create -f late.json; kubectl wait job late --for=condition=complete --timeout=2m")
+    names = site.back_up()
+    check(len(names) == 2 and oldest not in names and all(name.startswith("backup-") for name in names),
+          f"the backups of the old servers are of one moment, and are pruned: {names}")
     site.run(f"{HELM_UPGRADE} --set image.tag=next\n"
              "for name in hamok hamok-s1; do kubectl rollout status statefulset $name; done")
     site.expect_spread(2, "with the new image")

@@ -10,7 +10,7 @@ endif
 
 # A row: what the targets link, and their names.
 fuzz_targets = [
-  [admin_core, ['admin']],
+  [admin_core, ['admin', 'backup']],
   [bootstrap_plan, ['bootstrap_plan']],
   [config, ['config', 'config_record', 'time_text']],
   [engine, ['script']],

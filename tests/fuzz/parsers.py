@@ -5,6 +5,7 @@ SOURCES = {
         "url", "view")],
     "all_keys": ["src/replica/remote/all_keys.c", "storages/shards/slot_walk.c"],
     "attribute_filter": [f"storages/vector_set/attribute_{name}.c" for name in ("filter", "filter_parse", "scan")],
+    "backup": ["src/admin/core/backup_catalog.c", "src/admin/core/dump_scan.c"],
     "bootstrap_plan": ["src/server/config/bootstrap_plan.c"],
     "commands": ["base/glob.c", "base/table.c", "storages/core/command/command_docs.c",
         "storages/core/keyspace/databases.c",

@@ -34,7 +34,8 @@ class Shell:
         programs = directory / "bin"
         programs.mkdir()
         (programs / "hamok-server").symlink_to(server)
-        for name in ("backup", "certificates", "rebalance"):
+        (programs / "hamok-backup").symlink_to(build.DIRECTORY / "src/admin/hamok")
+        for name in ("certificates", "rebalance"):
             (programs / f"hamok-{name}").symlink_to(build.ROOT / "src/tools" / name)
         self.environment = {**os.environ, "PATH": f"{programs}:{os.environ['PATH']}"}
         self.environment.pop("REDISCLI_AUTH", None)

@@ -1,8 +1,8 @@
-/* backup.h: takes a backup in this process, and describes existing ones. */
+/* backup.h: takes a backup in this process. */
 #pragma once
 
+#include "src/admin/backup/directory.h"
 #include "src/admin/client/target.h"
-#include "src/admin/core/backup_catalog.h"
 
 struct backup_request {
     const struct target *target;
@@ -14,16 +14,16 @@ struct backup_request {
     /* If the node fails, try these addresses, and then the members that the nodes have named.
      * Without `fails_over`, there is one attempt. */
     bool fails_over;
-    const struct address *others;
-    size_t other_count;
+    struct bytes others; /* of `struct address` */
 };
 
 /* Its texts are valid until the program ends. */
 struct backup_result {
     const char *path;         /* the new subdirectory; NULL after a failure */
     const char *error, *next; /* after a failure: its cause, and the next step */
-    enum failure failure;     /* of the last connection or reply */
+    enum failure failure;     /* FAILURE_NONE if the cause is on this machine */
     struct backup_description description;
+    int64_t size;
 };
 
 /* The backup gets its name only when it is checked and durable. A failure leaves nothing. */
@@ -31,7 +31,10 @@ struct backup_result backup_take(const struct backup_request *request);
 /* Deletes the files of a backup that is being taken, if any. Call it from a signal handler that
  * ends the program. */
 void backup_abandon(void);
+/* The program that merges the files of shards. */
+const char *backup_merger(void);
 
-/* `path` is a backup's directory, or any RDB file. Where no description was recorded, it has what
- * the head of the file reveals. Its texts are valid until the program ends. */
-struct backup_description backup_describe(const char *path);
+/* backup_take() for a command of its own. A signal ends the program with status 1, and leaves no
+ * files. Unless `keep` is 0, old backups are pruned; the result may then have a path and an error.
+ */
+struct backup_result backup_run(const struct backup_request *request, int64_t keep);

@@ -133,8 +133,6 @@ static bool use_setup(struct target *target) {
 
 static bool use_socket(struct target *target) {
     if (has(OPTION_TLS)) misuse("omit --tls, or use -h or --url", "a Unix socket has no TLS");
-    if (has(OPTION_PORT) && strcmp(values[OPTION_PORT], "0") == 0) /* from hamok backup */
-        values[OPTION_HOST] = values[OPTION_PORT] = NULL;
     if (has_any(OPTION_HOST, OPTION_PORT))
         misuse("use --setup or --url",
                "a socket reaches only its own node, so -h and -p do not work");
@@ -231,12 +229,7 @@ const struct target *target_open(const struct invocation *invocation) {
         fputs("Warning: Using a password with '-a' or '-u' option on the command line interface "
               "may not be safe.\n",
               stderr);
-    const struct target *target = make_target();
-    for (size_t i = 0; i < OPTION_COUNT; i++) { /* for the `hamok cli` of hamok-backup */
-        const char *name = target_options[i].variable;
-        if (name != NULL) has(i) ? setenv(name, values[i], 1) : unsetenv(name);
-    }
-    return target;
+    return make_target();
 }
 
 const struct target *target_of_redis_cli(const char *const *words, const struct address *address) {

@@ -1,21 +1,9 @@
-/* backup.c: `hamok backup` runs hamok-backup, which reaches each node through `hamok cli`. */
+/* backup.c: `hamok backup`. */
+#include "src/admin/backup/backup.h"
+#include "src/admin/client/request.h"
 #include "src/admin/commands.h"
-#include "src/admin/core/text.h"
-#include "src/admin/programs.h"
 #include "src/admin/survey.h"
 #include "src/admin/terminal.h"
-
-/* In cluster mode, hamok-backup connects to the addresses that the nodes announce. */
-static void check_socket(const struct target *target) {
-    struct connection *connection = target_connect(target, &target->seeds[0]);
-    const redisReply *reply = connection_call(connection, 5000, WORDS("INFO", "cluster"));
-    bool is_cluster_mode =
-        reply != NULL &&
-        text_is(text_field(bytes_of(reply->str, reply->len), "cluster_enabled"), "1");
-    connection_close(connection);
-    if (is_cluster_mode)
-        fail("use --setup or --url", "a backup in cluster mode cannot be made through a socket");
-}
 
 static int run(const struct invocation *invocation) {
     const char *keep = invocation_option(invocation, "--keep");
@@ -25,26 +13,31 @@ static int run(const struct invocation *invocation) {
         misuse("name the directory for the backups", "DIR is empty");
     target_default_to_localhost(invocation);
     const struct target *target = target_open(invocation);
-    struct address address = survey_data_node(target, SURVEY_SERVING, NULL);
-    if (target->socket != NULL) {
-        check_socket(target);
-        address = (struct address){.host = "socket"};
-    }
-    const char *node = formatted("%s", address_text(&address).text);
-    const char *words[7] = {program_prepare_backup()}, **at = words + 1;
-    if (keep != NULL) {
-        *at++ = "--keep";
-        *at++ = keep;
-    }
-    if (invocation_option(invocation, "--merge") != NULL) *at++ = "--merge";
-    *at++ = node;
-    *at = invocation->arguments[0];
-    progress("Fetching a backup through %s", target->socket != NULL ? target->socket : node);
-    program_replace(words);
+    /* A named node needs no survey, which would leave a backup user's denial in ACL LOG. */
+    bool is_named = target->is_chosen || target->socket != NULL;
+    static struct buffer others; /* reachable for a leak checker */
+    struct address node =
+        is_named ? target->seeds[0] : survey_data_node(target, SURVEY_SERVING, &others);
+    struct backup_request request = {.target = target,
+                                     .node = node,
+                                     .directory = invocation->arguments[0],
+                                     .merges = invocation_option(invocation, "--merge") != NULL,
+                                     .fails_over = true,
+                                     .others = buffer_bytes(&others)};
+    progress("Fetching a backup through %s",
+             remote_name(&(struct remote){target_endpoint(target, &request.node)}));
+    struct backup_result result =
+        backup_run(&request, keep == NULL ? 0 : text_number(bytes_of_text(keep)));
+    if (result.path != NULL && result.description.keys >= 0)
+        progress("The backup has %lld keys in %.1f MB", (long long)result.description.keys,
+                 (double)result.size / 1e6);
+    if (result.path != NULL) progress("Wrote %s", result.path);
+    if (result.error != NULL) fail(result.next, "%s", result.error);
+    return 0;
 }
 
 static const struct option_row options[] = {
-    {"--keep", "N", "afterwards, delete all but the newest N backups in DIR"},
+    {"--keep", "N", "afterwards, delete all but this cluster's newest N backups in DIR"},
     {"--merge", NULL, "in cluster mode, also write one dump.rdb with the keys of all shards"},
     {0},
 };
@@ -55,7 +48,7 @@ const struct command backup_command = {
     .summary = "fetch a consistent backup of all shards",
     .details =
         "Writes a new subdirectory of DIR with dump.rdb, or in cluster mode with a file of each\n"
-        "shard. It runs hamok-backup on a data node that serves.\n",
+        "shard. If a node fails, it starts again with another. A failure deletes no backup.\n",
     .options = options,
     .arguments_min = 1,
     .arguments_max = 1,

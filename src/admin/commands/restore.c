@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/printable.h"
+#include "src/admin/backup/backup.h"
 #include "src/admin/commands.h"
 #include "src/admin/core/restore_plan.h"
 #include "src/admin/core/text.h"
@@ -54,6 +55,7 @@ static const char *volatile last_words;
 static const char *volatile needless_copy;
 
 static void clean_up(void) {
+    backup_abandon();
     if (needless_copy != NULL) unlink(needless_copy);
     if (restore.folder != NULL) rmdir(restore.folder); /* only if it is empty */
 }
@@ -171,16 +173,11 @@ static enum restore_step await_step(void) {
 /* read_info() keeps the connection alive meanwhile. */
 static bool take_safety_backup(const char *input) {
     progress("Writes are paused. Taking a safety backup");
-    const char *node = restore.target.socket != NULL
-                           ? "socket:0"
-                           : formatted("%s", address_text(&restore.leader).text);
-    struct buffer output = {0};
-    int status = program_run_while(WORDS(program_prepare_backup(), node, restore.folder), &output,
-                                   read_info);
-    struct bytes written = text_directive(buffer_bytes(&output), "Wrote");
-    const char *path = formatted("%.*s/dump.rdb", SPAN(written));
-    buffer_clear(&output);
-    if (status == 0 && dump_check(path, restore.rules, read_info) != NULL) {
+    struct backup_result backup = backup_take(
+        &(struct backup_request){&restore.target, restore.leader, restore.folder, read_info});
+    if (backup.error != NULL) progress("%s", backup.error);
+    const char *path = backup.error == NULL ? formatted("%s/dump.rdb", backup.path) : NULL;
+    if (path != NULL && dump_check(path, restore.rules, read_info) != NULL) {
         restore.safety = path;
         progress("The safety backup is %s", path);
         return true;

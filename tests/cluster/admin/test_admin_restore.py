@@ -18,6 +18,7 @@ from harness.checks import check, expect
 from harness.connection import Connection
 from harness.memory_limits import exhaust, fill, limited
 from harness.nodes import RedisServer
+from harness.slow_link import SlowLink
 from harness.waits import await_fact
 
 KEYS = 1500
@@ -172,13 +173,12 @@ def test_ctrl_c(node, dump):
 
 
 def test_slow_safety_backup(node, dump):
-    admin = Admin.of([node])
-    slow = pathlib.Path(admin.directory, "redis-cli")
-    slow.write_text(f'#!/bin/sh\ncase "$*" in *--rdb*) sleep 3 ;; esac\nexec {shutil.which("redis-cli")} "$@"\n',
-                    encoding="utf-8")
-    slow.chmod(0o755)
+    port = nodes.free_port([])
+    SlowLink(port, node.address[1], rate=1_000_000)
+    node.do("SET", "three seconds", os.urandom(1_500_000).hex())
     node.do("CONFIG", "SET", "repl-timeout", 2)
-    expect_run(admin.run("restore", dump, "--yes", PATH=f"{admin.directory}:{os.environ['PATH']}"), 0)
+    admin = Admin("--url", f"redis://127.0.0.1:{port}")
+    expect_run(admin.run("restore", dump, "--yes"), 0)
     expect(len(safety_backups(admin)), 1, "the attempts")
 
 

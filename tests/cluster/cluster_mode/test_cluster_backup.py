@@ -1,4 +1,4 @@
-"""CLUSTER BACKUP and scripts/backup with real processes: the reply, the files and their lifetime, restore points, and
+"""CLUSTER BACKUP and hamok-backup with real processes: the reply, the files and their lifetime, restore points, and
 backups under writes, migrations and failures. tests/unit/shards/test_cuts.c covers the races of the protocol."""
 import contextlib
 import glob
@@ -13,6 +13,7 @@ import threading
 import pytest
 
 from harness import build, nodes, shards
+from harness.admin import HAMOK_BACKUP
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.replicas import info
@@ -93,14 +94,15 @@ def restored_keys(paths):
 
 
 def run_script(name, *arguments, **environment):
+    """`name` is in scripts/, or an absolute path."""
     return subprocess.run([SCRIPTS / name, *arguments], capture_output=True, text=True,
                           timeout=PATIENCE_SECONDS, env={**os.environ, **environment}, check=False)
 
 
 def fetch_backup(address, directory, *options, may_fail=False, **environment):
-    """The directory that scripts/backup has written. It may fail if the only node with a file dies."""
+    """The directory that hamok-backup has written. It may fail if the only node with a file dies."""
     def attempt():
-        result = run_script("backup", *options, "%s:%d" % address, directory, **environment)
+        result = run_script(HAMOK_BACKUP, *options, "%s:%d" % address, directory, **environment)
         assert result.returncode == 0 or may_fail or TRANSIENT.search(result.stderr), result.stderr
         return result.returncode == 0 and result.stdout.splitlines()[-1].removeprefix("Wrote ")
 
@@ -209,7 +211,7 @@ def test_full_disk():
         expect(files_of(node), [], "its files")
 
 
-def test_the_script(directory):
+def test_hamok_backup(directory):
     with shards.Shards(build.SERVER, [1, 1], spread=True) as groups:
         low, high = shards.tag_in(0, 100), shards.tag_in(16000, 16383)
         expect(groups[0].do("SET", low, os.urandom(5 << 19).hex()), "+OK", "a file of several parts")
@@ -227,7 +229,7 @@ def test_the_script(directory):
         check(label_of(f"{kept[0]}/shard-0.rdb") != label_of(f"{kept[1]}/shard-0.rdb"), "and another cut differs")
 
         expect(groups[0].do("ACL", "SETUSER", "job", "on", ">secret", "+cluster|backup"), "+OK", "ACL SETUSER")
-        result = run_script("backup", "--keep", "1", "%s:%d" % groups[0][0].address, directory,
+        result = run_script(HAMOK_BACKUP, "--keep", "1", "%s:%d" % groups[0][0].address, directory,
                             REDIS_CLI="redis-cli --user job", REDISCLI_AUTH="secret")
         check(result.returncode == 1 and result.stderr.startswith("backup: "), f"a failure: {result}")
         expect(set(glob.glob(f"{directory}/*")), set(kept), "it deletes no backup, and leaves nothing")

@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 from harness import build, nodes, sentinels, shards
+from harness.admin import HAMOK_BACKUP
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
@@ -222,7 +223,7 @@ def test_same_address():
         check(f":{other.cluster[1]}@{peer_port}" in ask(first.cluster, "CLUSTER NODES"), "the peer port stays")
         report = succeeds("redis-cli", "--cluster", "check", "%s:%d" % first.cluster)
         check("All 16384 slots covered" in report, report)
-        succeeds(build.ROOT / "scripts/backup", "%s:%d" % second.address, f"{cluster.root}/backups")
+        succeeds(HAMOK_BACKUP, "%s:%d" % second.address, f"{cluster.root}/backups")
         expect(len(list(pathlib.Path(cluster.root).glob("backups/*/*.rdb"))), 2, "the files of the backup")
 
 

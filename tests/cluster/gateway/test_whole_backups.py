@@ -9,6 +9,7 @@ import subprocess
 import pytest
 
 from harness import build, dataset, nodes, scope, shards
+from harness.admin import HAMOK_BACKUP
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.replicas import await_log, differences, info
@@ -29,7 +30,7 @@ def run(*command, **environment):
 def back_up(node):
     """The directory that hamok-backup --merge has written. A busy machine may make a shard miss its holds."""
     def attempt():
-        result = run(build.ROOT / "scripts/backup", "--merge", "%s:%d" % node.standalone, scope.directory())
+        result = run(HAMOK_BACKUP, "--merge", "%s:%d" % node.standalone, scope.directory())
         assert result.returncode == 0 or "no backup was made" in result.stderr, result.stderr
         return result.returncode == 0 and pathlib.Path(result.stdout.splitlines()[-1].removeprefix("Wrote "))
 
@@ -134,7 +135,7 @@ def test_one_file():
         result = run(build.SERVER, "--merge-dumps", out, *inputs)
         check(result.returncode == 1 and error in result.stderr and not out.exists(), f"{error}: {result}")
     check("exists" in run(build.SERVER, "--merge-dumps", *files).stderr, "a forgotten OUT overwrites no file")
-    result = run(build.ROOT / "scripts/backup", "--merge", "127.0.0.1:1", backup, HAMOK_SERVER=str(backup / "none"))
+    result = run(HAMOK_BACKUP, "--merge", "127.0.0.1:1", backup, HAMOK_SERVER=str(backup / "none"))
     check(result.returncode == 1 and "HAMOK_SERVER" in result.stderr, f"without the server: {result}")
 
 

@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from harness import build, dataset, nodes
+from harness.admin import HAMOK_BACKUP
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact
@@ -17,7 +18,7 @@ RULES = ["+cluster|backup", "+sync", "+replconf", "+acl|list"]
 
 
 def run(port, target, *options, **environment):
-    return subprocess.run([build.ROOT / "scripts/backup", *options, f"127.0.0.1:{port}", target], capture_output=True,
+    return subprocess.run([HAMOK_BACKUP, *options, f"127.0.0.1:{port}", target], capture_output=True,
                           text=True, timeout=PATIENCE_SECONDS, check=False, env={**os.environ, **environment})
 
 
@@ -25,12 +26,13 @@ def back_up(port, target, *options, **environment):
     done = run(port, target, *options, **environment)
     expect((done.returncode, done.stderr), (0, ""), "the backup")
     folder = pathlib.Path(done.stdout.splitlines()[-1].removeprefix("Wrote "))
-    expect([(path.name, path.stat().st_mode & 0o777) for path in folder.iterdir()], [("dump.rdb", 0o600)], "its files")
+    expect({path.name: path.stat().st_mode & 0o777 for path in folder.iterdir()},
+           {"dump.rdb": 0o600, ".description": 0o600}, "its files")
     return folder
 
 
 def expect_cause(text, port, target, **environment):
-    """hamok-rebalance has a copy of the code that explains a failure, because each tool is a single file."""
+    """hamok-rebalance must explain the failure in the same way."""
     rebalance = subprocess.run([build.ROOT / "scripts/rebalance", f"127.0.0.1:{port}"], capture_output=True, text=True,
                                timeout=PATIENCE_SECONDS, check=False, env={**os.environ, **environment})
     for done in (run(port, target, **environment), rebalance):
@@ -82,8 +84,10 @@ def test_tls_and_users(directory):
         expect_failure("WRONGPASS", REDIS_CLI=cli, REDISCLI_AUTH="wrong")
         for wrong_port, wrong_cli, text in [(port, "redis-cli", "If this is a TLS port"),
                                             (port, cli.partition(" --cert")[0], "requires a client certificate"),
-                                            (node.address[1], cli, "remove --tls"), (port, "false", "status 1")]:
+                                            (node.address[1], cli, "remove --tls")]:
             expect_cause(text, wrong_port, target, REDIS_CLI=wrong_cli, REDISCLI_AUTH="sesame")
+        for other in ("false", f"docker exec hamok {cli}", f"{cli} --eval script.lua", f"{cli} FLUSHALL"):
+            expect_failure("REDIS_CLI must be", REDIS_CLI=other, REDISCLI_AUTH="sesame")
         for command in ("sync", "acl|list"):  # Without the second, the file would lack the users.
             client.do("ACL", "SETUSER", "backup", *RULES, f"-{command}")
             expect_failure(f"'{command}'", REDIS_CLI=f"{cli} --user backup", REDISCLI_AUTH="word")
@@ -92,6 +96,15 @@ def test_tls_and_users(directory):
     await_fact(node.has_logged_ready, "the restored node serves")
     with Connection(node) as client:
         expect([client.do("AUTH", "sesame"), client.do("STRLEN", "key")], ["+OK", 100000], "the password and the data")
+
+
+def test_usage(directory):
+    for words in ([], ["127.0.0.1", "x"], ["--keep", "0", "127.0.0.1:1", "x"], ["--keep"], ["127.0.0.1:1", "x", "y"]):
+        done = subprocess.run([HAMOK_BACKUP, *words], capture_output=True, text=True, check=False, cwd=directory)
+        check(done.returncode == 2 and "usage: hamok-backup" in done.stderr, done)
+    text = subprocess.check_output([build.ROOT / "scripts/backup", "--help"], text=True, cwd=directory,
+                                   env={"PATH": f"{os.path.dirname(HAMOK_BACKUP)}:{os.environ['PATH']}"})
+    check("usage: hamok-backup" in text and not list(directory.iterdir()), text)
 
 
 def test_no_leader(directory):

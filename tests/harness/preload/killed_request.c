@@ -1,6 +1,6 @@
 /* killed_request.c: a preloaded library that kills `hamok` before its request with the number in
- * HAMOK_KILLED_REQUEST. Of a series of requests that only survey, only the first counts. With
- * HAMOK_ONLY_STOPPED, it gets SIGSTOP instead. */
+ * HAMOK_KILLED_REQUEST. Of a series of requests that only survey or take a backup, only the first
+ * counts. With HAMOK_ONLY_STOPPED, it gets SIGSTOP instead. */
 #include <dlfcn.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -26,6 +26,8 @@ int redisFormatCommandArgv(char **request, int count, const char **words, const 
     static bool was_survey;
     bool is_survey =
         is(words[0], sizes[0], "AUTH") || is(words[0], sizes[0], "INFO") ||
+        is(words[0], sizes[0], "REPLCONF") || is(words[0], sizes[0], "SYNC") ||
+        (count > 1 && is(words[1], sizes[1], "BACKUP")) ||
         (count > 1 && (is(words[1], sizes[1], "STATUS") || is(words[1], sizes[1], "NODES") ||
                        is(words[1], sizes[1], "GET") || is(words[1], sizes[1], "HEALTH"))) ||
         (count > 2 && is(words[2], sizes[2], "STATUS"));

@@ -1,0 +1,40 @@
+/* dump_scan.h: reads an RDB file as a stream, in constant memory: its origin, the number of its
+ * keys, and whether it is whole. It skips the values without decoding them. */
+#pragma once
+
+#include "base/crc64.h"
+#include "src/admin/core/address.h"
+
+enum { DUMP_MEMBERS_MAX = 16, DUMP_TEXT_SIZE = 80 };
+
+/* From the AUX fields at the beginning of the file. A text is empty if its field is absent. */
+struct dump_head {
+    char id[DUMP_TEXT_SIZE];  /* of the Raft group, in hexadecimal */
+    char cut[DUMP_TEXT_SIZE]; /* equal in all files of one CLUSTER BACKUP */
+    struct address members[DUMP_MEMBERS_MAX];
+    size_t member_count;
+    int64_t time_ms;    /* when it was written; 0 if unknown */
+    bool has_state;     /* false if the server has withheld the users and settings */
+    bool is_shard;      /* it may lack slots */
+    bool is_incomplete; /* it was written during a restore or a full sync */
+};
+
+/* Set `read` and `context`, and zero the rest. */
+struct dump_scan {
+    /* Lends at least one byte until the next call. False at the end, or after an error. */
+    bool (*read)(void *context, struct bytes *piece);
+    void *context;
+
+    struct dump_head head;
+    int64_t keys;        /* -1 if the file has a type that Hamok does not write */
+    int64_t size;        /* the bytes read so far */
+    const char *problem; /* completes "the file ...", or NULL */
+
+    struct bytes unread;
+    struct crc64 crc;
+    uint8_t opcode;
+};
+
+/* Call them in this order. They return false if there is a problem. */
+bool dump_scan_head(struct dump_scan *scan);
+bool dump_scan_rest(struct dump_scan *scan);

@@ -53,9 +53,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     text_append_command(&out, WORDS("cli", "PING"), "");
     for (size_t i = 0; i < out.size; i++)
         CHECK((unsigned char)out.data[i] >= ' ' || out.data[i] == '\n');
-    struct finding obstacle;
-    if (view_leader(&view, 0) != NULL)
-        restore_find_obstacle(&view, view_leader(&view, 0), bytes_of(data, size), &obstacle);
+    struct restore_obstacle obstacle;
+    restore_find_obstacle(&view, bytes_of(data, size), bytes_of(data, size), &obstacle);
+    restore_find_origin(&view,
+                        &(struct backup_description){bytes_of(data, size), bytes_of(data, size)});
+    CHECK(restore_age(restore_count_keys(bytes_of(data, size))).count >= 0);
     restore_risks_data(bytes_of(data, size), bytes_of(data, size));
     restore_next_step(bytes_of(data, size), 7);
     restore_file_kind("dump.rdb", bytes_of(data, size));

@@ -47,7 +47,8 @@ class Admin:
         return done
 
     def converse(self, words, *replies):
-        """Runs on a terminal, and types each (prompt, reply). Returns the exit status and the screen's text."""
+        """Runs on a terminal, and types each (prompt, reply). A reply may be a function that returns it. Returns the
+        exit status and the screen's text."""
         ours, theirs = pty.openpty()
         with subprocess.Popen([PROGRAM, *self.target, *words], stdin=theirs, stdout=theirs, stderr=theirs,
                               cwd=self.directory, env=self.environment, start_new_session=True,
@@ -58,7 +59,8 @@ class Admin:
                 while piece := os.read(ours, 4096):
                     screen += piece.decode()
                     if replies and replies[0][0] in screen:
-                        os.write(ours, replies.pop(0)[1].encode() + b"\n")
+                        reply = replies.pop(0)[1]
+                        os.write(ours, (reply() if callable(reply) else reply).encode() + b"\n")
         os.close(ours)
         return child.returncode, screen
 
@@ -68,17 +70,22 @@ class Admin:
     def await_health(self, health):
         return wait_until(lambda: (status := self.status())["health"] == health and status, f"it is {health}")
 
+    @staticmethod
+    def stopping(request):
+        """The variables for a request's number, from 1 on. ("DATA", 2) is the second request with that word."""
+        if isinstance(request, tuple):
+            return {**Admin.stopping(request[1]), "HAMOK_COUNTED_WORD": request[0]}
+        return {"LD_PRELOAD": build.preload("killed_request"), "HAMOK_KILLED_REQUEST": str(request)}
+
     def run_killed(self, request, *words, stdin=b""):
-        """Kills it before that request, from 1 on. Returns whether it got so far. Needs `no_sanitizers`."""
-        done = self.run(*words, stdin=stdin, LD_PRELOAD=build.preload("killed_request"),
-                        HAMOK_KILLED_REQUEST=str(request))
+        """Kills it before that request. Returns whether it got so far. Needs `no_sanitizers`."""
+        done = self.run(*words, stdin=stdin, **self.stopping(request))
         assert done.returncode in (0, -signal.SIGKILL), done
         return done.returncode != 0
 
     def run_paused(self, request, action, *words):
         """Stops it before that request, calls `action` with its Popen, and lets it go on. Needs `no_sanitizers`."""
-        environment = {**self.environment, "LD_PRELOAD": build.preload("killed_request"),
-                       "HAMOK_KILLED_REQUEST": str(request), "HAMOK_ONLY_STOPPED": "1"}
+        environment = {**self.environment, **self.stopping(request), "HAMOK_ONLY_STOPPED": "1"}
         with subprocess.Popen([PROGRAM, *map(str, self.target + words)], stdin=subprocess.DEVNULL, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE, cwd=self.directory, env=environment,
                               start_new_session=True) as program:

@@ -9,7 +9,8 @@ enum { REMOTE_TIMEOUT_MS = 5000, NODE_TIMEOUT_MS = 30 * 1000 };
 enum { ATTEMPTS_MAX = 20, RETRY_US = 250 * 1000, PAUSE_US = 50 * 1000 };
 
 bool request_is_temporary(const char *error) {
-    static const char *const codes[] = {"LOADING ", "CLUSTERDOWN ", "TRYAGAIN ", "UNKNOWN "};
+    static const char *const codes[] = {"LOADING ", "CLUSTERDOWN ", "TRYAGAIN ", "UNKNOWN ",
+                                        "ERR max number of clients"};
     for (size_t i = 0; i < COUNT_OF(codes); i++)
         if (strncmp(error, codes[i], strlen(codes[i])) == 0) return true;
     return false;

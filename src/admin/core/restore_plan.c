@@ -6,12 +6,12 @@
 #include "src/admin/core/text.h"
 
 PRINTF_LIKE(3, 4)
-static bool refuse(struct finding *obstacle, const char *next, const char *format, ...) {
+static bool refuse(struct restore_obstacle *obstacle, const char *next, const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(obstacle->text, sizeof(obstacle->text), format, arguments);
     va_end(arguments);
-    snprintf(obstacle->next, sizeof(obstacle->next), "%s", next);
+    obstacle->next = next;
     return true;
 }
 
@@ -24,7 +24,7 @@ static int64_t size_field(struct bytes lines, const char *name) {
 /* The leader knows the smallest member even if that is down. The estimate may be too high, and a
  * full cluster must accept its own backup, so the cluster itself decides close cases. */
 static bool lacks_memory(const struct node *node, struct bytes leader_info, struct bytes facts,
-                         struct finding *obstacle) {
+                         struct restore_obstacle *obstacle) {
     int64_t needed = size_field(facts, "memory_bytes");
     int64_t limit = size_field(leader_info, "raft_memory_limit_bytes");
     return node->id == size_field(leader_info, "raft_memory_limit_node") && limit > 0 &&
@@ -36,7 +36,8 @@ static bool lacks_memory(const struct node *node, struct bytes leader_info, stru
 
 /* The file goes into the log, and then into a snapshot. The safety backup needs a snapshot of the
  * present data. A node frees its history and its old log when it needs the space. */
-static bool lacks_disk(const struct node *node, struct bytes facts, struct finding *obstacle) {
+static bool lacks_disk(const struct node *node, struct bytes facts,
+                       struct restore_obstacle *obstacle) {
     if (node->disk_free_bytes < 0 || facts.size == 0) return false;
     struct bytes info = buffer_bytes(&node->answer->info);
     int64_t needed = 2 * size_field(facts, "bytes"), present = size_field(info, "snapshot_bytes");
@@ -48,15 +49,18 @@ static bool lacks_disk(const struct node *node, struct bytes facts, struct findi
                                    megabytes(needed), node->name, megabytes(room));
 }
 
-bool restore_find_obstacle(const struct view *view, const struct node *leader, struct bytes facts,
-                           struct finding *obstacle) {
-    struct bytes info = buffer_bytes(&leader->answer->info);
+bool restore_find_obstacle(const struct view *view, struct bytes info, struct bytes facts,
+                           struct restore_obstacle *obstacle) {
     struct bytes source = text_field(info, "source_state");
-    if (view->shard_count > 1 || text_is(text_field(info, "cluster_enabled"), "1"))
-        return refuse(obstacle, "see \"Restore all shards\" in operate/shards.md in the manual",
-                      "in cluster mode, only an offline restore is possible");
+    /* On a standalone port, cluster_enabled is 0 in cluster mode too. */
+    if (view->shard_count > 1 || text_is(text_field(info, "cluster_mode"), "1"))
+        return refuse(
+            obstacle,
+            "follow \"Restore a cluster\" in operate/backup-and-restore.md of the manual, or "
+            "for several shards \"Restore all shards\" in operate/shards.md",
+            "in cluster mode, only an offline restore is possible");
     if (source.size > 0 && !text_is(source, "none"))
-        return refuse(obstacle, "run first: hamok cut-over",
+        return refuse(obstacle, "end that first with hamok cut-over",
                       "the cluster follows a Redis, which owns its data");
     if (text_is(text_field(facts, "one_shard"), "yes"))
         return refuse(obstacle, "merge the shards' files: hamok-server --merge-dumps OUT IN...",
@@ -69,6 +73,46 @@ bool restore_find_obstacle(const struct view *view, const struct node *leader, s
             return true;
     }
     return false;
+}
+
+static bool has_word(struct bytes words, struct bytes wanted) {
+    for (struct bytes word; text_split(&words, ' ', &word);)
+        if (bytes_equal(word, wanted)) return true;
+    return false;
+}
+
+/* Every machine has the loopback addresses, so those prove nothing. */
+enum restore_origin restore_find_origin(const struct view *view,
+                                        const struct backup_description *description) {
+    bool has_own_id = false, shares_address = false;
+    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
+        bool has_id = node->answer != NULL && node->answer->status.size > 0;
+        if (has_id && has_word(description->ids, answer_group(node->answer)))
+            return ORIGIN_THIS_CLUSTER;
+        has_own_id |= has_id;
+        shares_address |=
+            !address_is_loopback(&node->address) &&
+            has_word(description->addresses, bytes_of_text(address_text(&node->address).text));
+    }
+    if (!has_own_id || description->ids.size == 0) return ORIGIN_UNKNOWN;
+    return shares_address ? ORIGIN_SAME_ADDRESS : ORIGIN_OTHER_CLUSTER;
+}
+
+struct age restore_age(int64_t seconds) {
+    static const struct age units[] = {{86400, "days"}, {3600, "hours"}, {60, "minutes"}};
+    for (size_t i = 0; i < COUNT_OF(units); i++)
+        if (seconds >= 2 * units[i].count)
+            return (struct age){seconds / units[i].count, units[i].unit};
+    return (struct age){seconds < 0 ? 0 : seconds, "seconds"};
+}
+
+int64_t restore_count_keys(struct bytes info) {
+    int64_t keys = 0;
+    for (struct bytes line; text_next_numbered(&info, "db", &line);) {
+        int64_t count = text_number(text_part(line, "keys"));
+        if (count > 0 && count < INT64_MAX - keys) keys += count;
+    }
+    return keys;
 }
 
 /* A load ends when a member is exhausted, which is 6 MB and 1/96 of its memory beyond full. The
@@ -114,18 +158,14 @@ enum file_kind restore_file_kind(const char *path, struct bytes head) {
     return is_aof || strstr(path, ".base.rdb") != NULL ? FILE_AOF : FILE_OTHER;
 }
 
-/* A line is "TIME  --before POSITION  TEXT". A user's name follows the parenthesis in its text. */
 struct flush restore_find_flush(struct bytes list) {
     struct flush flush = {0};
-    struct bytes line, time, position, effect;
-    while (text_split(&list, '\n', &line)) {
-        if (!text_split(&line, ' ', &time) || !text_skip(&line, " --before ") ||
-            !text_split(&line, ' ', &position) || !text_skip(&line, " "))
+    for (struct bytes line, kind, keys, time, position; text_split(&list, '\n', &line);) {
+        if (!text_split(&line, '\t', &kind) || !text_split(&line, '\t', &keys) ||
+            !text_split(&line, '\t', &time) || !text_split(&line, '\t', &position))
             continue;
-        struct bytes rest = line;
-        text_split(&rest, '(', &effect);
-        flush.was_restored |= text_skip(&effect, "a restore ");
-        if (text_skip(&effect, "FLUSH") && !text_contains(effect, " removed 0 keys"))
+        flush.was_restored |= text_is(kind, "restore");
+        if ((text_is(kind, "flushall") || text_is(kind, "flushdb")) && text_number(keys) > 0)
             flush = (struct flush){time, position, line, flush.count + 1};
     }
     return flush;

@@ -7,10 +7,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "src/admin/client/connection.h"
+#include "base/hash.h"
+#include "src/admin/backup/directory.h"
 #include "src/admin/core/restore_plan.h"
 #include "src/admin/core/text.h"
-#include "src/admin/files.h"
 #include "src/admin/programs.h"
 #include "src/admin/terminal.h"
 
@@ -29,7 +29,7 @@ static bool has_entry(const char *directory, const char *name) {
 
 const char *dump_newest_backup(const char *directory) {
     const char *newest = NULL;
-    for (const char *const *path = file_list(directory, "backup-*T*Z-*"); *path != NULL; path++)
+    for (const char *const *path = directory_list(directory, false); *path != NULL; path++)
         newest = *path;
     return newest;
 }
@@ -40,12 +40,12 @@ static const char *find_in_directory(const char *directory) {
              "%s has an AOF, which may be newer than its dump", directory);
     const char *newest = dump_newest_backup(directory);
     if (newest != NULL)
-        fail(formatted("name one. For the newest, run: hamok restore %s", newest),
+        fail(formatted("name one. For the newest, run: %s", HAMOK("restore", newest)),
              "%s is a directory of backups", directory);
     if (has_entry(directory, "dump.rdb")) return formatted("%s/dump.rdb", directory);
     if (has_entry(directory, "shard-0.rdb"))
         fail(formatted("run first: hamok-server --merge-dumps %s/dump.rdb %s/shard-*.rdb",
-                       directory, directory),
+                       shell_word(directory), shell_word(directory)),
              "%s has a file for each shard", directory);
     fail("name an RDB file", "%s has no dump.rdb that this user can read", directory);
 }
@@ -79,46 +79,87 @@ void dump_spool(const char *argument, int fd, const char *path) {
     fclose(input);
 }
 
-void dump_check_kind(const char *path) {
-    char head[8];
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t size = fd < 0 ? -1 : read(fd, head, sizeof(head));
-    if (size < 0) fail_to_read(path);
-    close(fd);
-    enum file_kind kind = restore_file_kind(path, bytes_of(head, (size_t)size));
+/* --- The open file ---------------------------------------------------------------------------- */
+
+static void check_kind(const char *path, struct bytes head) {
+    enum file_kind kind = restore_file_kind(path, head);
     if (kind == FILE_AOF) fail(aof_advice, "this is an AOF or a part of one, and not an RDB file");
     if (kind == FILE_COMPRESSED)
-        fail("unpack it, as in: zcat FILE | hamok restore -", "the file is compressed");
+        fail(formatted("unpack it, as in: zcat FILE | %s", HAMOK("restore", "-")),
+             "the file is compressed");
 }
 
-const char *dump_check(const char *path, struct dump_rules rules, bool (*keep_alive)(void)) {
+/* A file that has shrunk gives fewer bytes. */
+static bool read_piece(struct dump *dump, size_t index, struct bytes *piece) {
+    static char data[DUMP_PIECE_BYTES];
+    int64_t offset = (int64_t)index * DUMP_PIECE_BYTES, rest = dump->size - offset;
+    ssize_t size =
+        pread(dump->fd, data, rest < DUMP_PIECE_BYTES ? (size_t)rest : sizeof(data), offset);
+    if (size < 0) dump->error = formatted("cannot read %s: %s", dump->path, strerror(errno));
+    *piece = bytes_of(data, size < 0 ? 0 : (size_t)size);
+    return size >= 0;
+}
+
+/* The description is read by name, so it is that of the open file only if the name still is. */
+static bool try_to_open(struct dump *dump) {
+    struct stat opened, named;
+    dump->fd = open(dump->path, O_RDONLY); /* dump_check() passes it on. */
+    if (dump->fd < 0 || fstat(dump->fd, &opened) != 0) fail_to_read(dump->path);
+    dump->size = opened.st_size;
+    dump->description = backup_describe(dump->path);
+    if (stat(dump->path, &named) == 0 && named.st_ino == opened.st_ino &&
+        memcmp(&named.st_mtim, &opened.st_mtim, sizeof(named.st_mtim)) == 0)
+        return true;
+    close(dump->fd);
+    return false;
+}
+
+struct dump dump_open(const char *path) {
+    struct dump dump = {.path = path};
+    if (!try_to_open(&dump) && !try_to_open(&dump))
+        fail("wait until it is complete, and repeat the command", "%s is being written", path);
+    for (size_t i = 0; i < dump_piece_count(&dump); i++) {
+        struct bytes piece;
+        if (!read_piece(&dump, i, &piece)) fail("check its disk", "%s", dump.error);
+        if (i == 0) check_kind(path, piece);
+        buffer_append_u64(&dump.hashes, hash_bytes(piece, 0));
+    }
+    return dump;
+}
+
+void dump_close(struct dump *dump) {
+    close(dump->fd);
+    buffer_clear(&dump->hashes);
+}
+
+size_t dump_piece_count(const struct dump *dump) {
+    return (size_t)((dump->size + DUMP_PIECE_BYTES - 1) / DUMP_PIECE_BYTES);
+}
+
+bool dump_read(struct dump *dump, size_t index, struct bytes *piece) {
+    if (!read_piece(dump, index, piece)) return false;
+    if (hash_bytes(*piece, 0) == load_u64(dump->hashes.data + index * sizeof(uint64_t)))
+        return true;
+    dump->error = formatted("%s has changed since it was checked", dump->path);
+    return false;
+}
+
+bool dump_is_unchanged(struct dump *dump) {
+    struct bytes piece;
+    for (size_t i = 0; i < dump_piece_count(dump); i++)
+        if (!dump_read(dump, i, &piece)) return false;
+    return true;
+}
+
+const char *dump_check(const char *path, int fd, struct dump_rules rules,
+                       bool (*keep_alive)(void)) {
     struct buffer output = {0};
     int status = program_run_while(WORDS(program_sibling("hamok-server"), "--check-dump", path,
                                          "--rdb-version-check", rules.version_check, "--lua-memory",
-                                         rules.lua_memory, "--memory-limit", rules.memory_limit),
+                                         rules.lua_memory, "--memory-limit", rules.memory_limit,
+                                         fd < 0 ? NULL : "--fd", formatted("%d", fd)),
                                    &output, keep_alive);
     const char *facts = status == 0 ? formatted("%.*s", SPAN(output)) : NULL;
     buffer_clear(&output);
     return facts;
-}
-
-static void list_left_out(struct bytes facts, const char *kind, const char *present) {
-    struct buffer names = {0};
-    for (struct bytes line; text_split(&facts, '\n', &line);)
-        if (text_skip(&line, kind) && text_skip(&line, ": ") &&
-            strstr(present, formatted("\n%s: %.*s\n", kind, SPAN(line))) == NULL)
-            buffer_append_format(&names, "%s%.*s", names.size > 0 ? ", " : "", SPAN(line));
-    if (names.size > 0) progress("These %ss of the file are not restored: %.*s", kind, SPAN(names));
-    buffer_clear(&names);
-}
-
-void dump_describe(const char *path, struct bytes facts, const char *present) {
-    progress("%s has %.*s keys, %.*s function libraries and %.*s search indexes.", path,
-             SPAN(text_field(facts, "keys")), SPAN(text_field(facts, "functions")),
-             SPAN(text_field(facts, "indexes")));
-    int64_t expired = text_number(text_field(facts, "expired_keys"));
-    if (expired > 0) progress("%lld more keys have expired.", (long long)expired);
-    progress("The cluster keeps its own users, settings and feeds.");
-    list_left_out(facts, "user", present);
-    list_left_out(facts, "feed", present);
 }

@@ -1,26 +1,43 @@
-/* dump.h: finds and checks the RDB file for a restore. An error ends the program. */
+/* dump.h: finds, opens and checks the RDB file for a restore. An error ends the program. */
 #pragma once
 
-#include "base/bytes.h"
+#include "src/admin/core/backup_catalog.h"
+
+enum { DUMP_PIECE_BYTES = 512 << 10 };
 
 /* The file that the user means by a file or a backup's directory. NULL if it can be read only once,
  * like "-" or a pipe. */
 const char *dump_find(const char *argument);
 /* Copies such an argument to `fd`, durably. */
 void dump_spool(const char *argument, int fd, const char *path);
-/* Refuses an AOF and a compressed file, with the way out. */
-void dump_check_kind(const char *path);
+
+/* The contents that a file had when it was opened. The descriptor outlasts a save that replaces the
+ * file, and the hashes reveal a write to the file itself. */
+struct dump {
+    const char *path;
+    int fd;
+    int64_t size;
+    struct buffer hashes; /* a uint64_t for each piece */
+    struct backup_description description;
+    const char *error; /* why its contents can no longer be read, or NULL */
+};
+
+/* Reads the whole file. It refuses an AOF and a compressed file, with the way out. */
+struct dump dump_open(const char *path);
+void dump_close(struct dump *dump);
+size_t dump_piece_count(const struct dump *dump);
+/* The piece is valid until the next call. False with dump->error. */
+bool dump_read(struct dump *dump, size_t index, struct bytes *piece) MUST_USE;
+/* Reads the whole file again. False with dump->error. */
+bool dump_is_unchanged(struct dump *dump) MUST_USE;
 
 /* The cluster's values for the options of --check-dump. */
 struct dump_rules {
     const char *version_check, *lua_memory, *memory_limit;
 };
-/* The output of hamok-server --check-dump, or NULL if that has printed an error. `keep_alive` is as
- * for program_run_while(). */
-const char *dump_check(const char *path, struct dump_rules rules, bool (*keep_alive)(void));
-/* Shows what these facts say about the file, and names its users and feeds that are not among
- * `present`, which has the cluster's in the same form, each line between two line feeds. */
-void dump_describe(const char *path, struct bytes facts, const char *present);
+/* The fields of hamok-server --check-dump, or NULL if that has printed an error. It reads `fd`
+ * unless that is -1. `keep_alive` is as for program_run_while(). */
+const char *dump_check(const char *path, int fd, struct dump_rules rules, bool (*keep_alive)(void));
 
-/* The newest backup of hamok-backup in the directory, or NULL. */
+/* The newest backup in the directory, or NULL. */
 const char *dump_newest_backup(const char *directory);

@@ -4,15 +4,16 @@
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
+#include "base/config/time_text.h"
+#include "src/admin/client/request.h"
 #include "src/admin/core/restore_plan.h"
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"
 #include "src/admin/programs.h"
 #include "src/admin/terminal.h"
-
-enum { REPLY_TIMEOUT_MS = 5000 };
 
 /* The option that names the moment, or NULL. */
 static const char *moment_option(const struct invocation *invocation) {
@@ -26,17 +27,37 @@ static const char *moment_option(const struct invocation *invocation) {
     return found;
 }
 
+/* A later time gives the present data, so the restore would undo nothing. hamok-server reports an
+ * invalid time. */
+static void check_until(const char *text) {
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    int64_t until_ms, now_ms = now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    if (time_text_parse_moment(bytes_of_text(text), &until_ms) &&
+        restore_is_future(until_ms, now_ms))
+        fail(formatted("check the date and the time zone. It is now %s", time_text_of(now_ms).text),
+             "%s is in the future", time_text_of(until_ms).text);
+}
+
 bool history_is_requested(const struct invocation *invocation) {
-    return moment_option(invocation) != NULL;
+    const char *option = moment_option(invocation),
+               *until = invocation_option(invocation, "--until");
+    if (until != NULL) check_until(until);
+    return option != NULL;
+}
+
+/* The remote shell splits the words again. */
+static const char *remote_word(const char *word) {
+    return shell_word(shell_word(word));
 }
 
 void history_advise_pipe(const struct invocation *invocation, const char *host, const char *cause) {
     const char *option = moment_option(invocation), *value = invocation_option(invocation, option);
     const char *directory = invocation_option(invocation, "--data-dir");
-    fail(formatted("where the set-up directory is, run: ssh root@%s hamok restore %s%s%s%s%s "
-                   "--stdout | hamok restore -",
-                   host, option, value[0] == '\0' ? "" : " ", value,
-                   directory == NULL ? "" : " --data-dir ", directory == NULL ? "" : directory),
+    if (value[0] != '\0') option = formatted("%s %s", option, remote_word(value));
+    if (directory != NULL) option = formatted("%s --data-dir %s", option, remote_word(directory));
+    fail(formatted("where the set-up directory is, run: ssh root@%s hamok restore %s --stdout | %s",
+                   host, option, HAMOK("restore", "-")),
          "%s", cause);
 }
 
@@ -45,13 +66,9 @@ void history_advise_pipe(const struct invocation *invocation, const char *host, 
 /* NULL unless its `dir` is on this machine too, and belongs to the same cluster. */
 static const char *local_directory(const struct target *target, const struct node *node) {
     if (node->answer == NULL || node->is_witness) return NULL;
-    struct connection *connection = target_connect(target, &node->answer->address);
-    const redisReply *reply =
-        connection_call(connection, REPLY_TIMEOUT_MS, WORDS("CONFIG", "GET", "dir"));
-    bool is_known = reply != NULL && reply->type == REDIS_REPLY_ARRAY && reply->elements == 2 &&
-                    reply->element[1]->type == REDIS_REPLY_STRING;
-    const char *directory = is_known ? formatted("%s", reply->element[1]->str) : NULL;
-    connection_close(connection);
+    struct remote remote = {.endpoint = target_endpoint(target, &node->answer->address)};
+    const char *directory = remote_setting(&remote, "dir");
+    remote_clear(&remote);
     if (directory == NULL || access(formatted("%s/node", directory), R_OK) != 0) return NULL;
     struct bytes cluster = text_directive(file_read(formatted("%s/node", directory)), "cluster");
     return bytes_equal(cluster, answer_group(node->answer)) ? directory : NULL;
@@ -121,19 +138,22 @@ static int64_t limit_memory(const char *directory) {
 
 /* --- The export ------------------------------------------------------------------------------- */
 
+/* hamok-server exits with 1 after it has printed the cause. A lack of memory ends it by a signal.
+ */
 static void check_replay(int status, int64_t room) {
+    if (status == 1) fail("see the message above", "nothing was exported or restored");
     if (status != 0)
-        fail(formatted("see the message above. If it needs more than the free %lld MB of memory, "
+        fail(formatted("see any message above. If it needs more than the free %lld MB of memory, "
                        "stop this node first, or use another",
                        megabytes(room)),
-             "nothing was exported or restored");
+             "hamok-server has ended with status %d, so nothing was exported or restored", status);
 }
 
 /* Returns its position for --before. */
 static const char *find_flush(const char *directory, int64_t room) {
     static struct buffer list; /* reachable for a leak checker */
     const char *server = program_sibling("hamok-server");
-    check_replay(program_run(WORDS(server, "--dir", directory, "--list"), &list), room);
+    check_replay(program_run(WORDS(server, "--dir", directory, "--list", "--fields"), &list), room);
     struct flush flush = restore_find_flush(buffer_bytes(&list));
     if (flush.count == 0)
         fail("try another data node, or restore a backup. If an earlier run was interrupted, its "
@@ -144,7 +164,7 @@ static const char *find_flush(const char *directory, int64_t room) {
     if (flush.count > 1)
         progress("For an earlier flush, give the --before option that this prints: "
                  "hamok-server --dir %s --list",
-                 directory);
+                 shell_word(directory));
     return formatted("%.*s", SPAN(flush.position));
 }
 

@@ -4,7 +4,8 @@
 #include "src/admin/client/target.h"
 #include "src/admin/core/view.h"
 
-/* Whether the invocation has --before-flush, --before or --until. Several are an error. */
+/* Whether the invocation has --before-flush, --before or --until. Several are an error, and so is
+ * a time in the future. */
 bool history_is_requested(const struct invocation *invocation);
 /* Ends the program with the command that restores from another machine's history. */
 _Noreturn void history_advise_pipe(const struct invocation *invocation, const char *host,

@@ -12,7 +12,7 @@ from harness.waits import PATIENCE_SECONDS, await_fact
 
 pytestmark = pytest.mark.no_sanitizers
 
-SECOND_PIECE = 10  # the number of that request, if one member answers
+SECOND_PIECE, THIRD_PIECE = ("DATA", 2), ("DATA", 3)  # requests
 OPTIONS = ["--raft-replace-lost", "yes", "--raft-log-retain", "0", "--raft-secret", "the-first-secret"]
 
 
@@ -81,9 +81,9 @@ def test_restore_with_an_absent_member(backup, way, state, witnesses):
                 await_state(absent, state)
                 check(absent.ask("DBSIZE").startswith(b"-LOADING"), "it serves no part of the file")
         if state == "incomplete":
-            check(admin.run_killed(SECOND_PIECE + 1, *words), "it is killed")
+            check(admin.run_killed(THIRD_PIECE, *words), "it is killed")
             rejoin()
-        done = admin.run_paused(SECOND_PIECE + 1, rejoin, *words) if state == "loading" else admin.run(*words)
+        done = admin.run_paused(THIRD_PIECE, rejoin, *words) if state == "loading" else admin.run(*words)
         check(done.returncode == 0, done)
         if state == "none":
             rejoin()

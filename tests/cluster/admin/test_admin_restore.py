@@ -4,6 +4,7 @@ import gzip
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -22,8 +23,9 @@ from harness.slow_link import SlowLink
 from harness.waits import await_fact
 
 KEYS = 1500
+BACKUP = "backup-20231114T221320Z-250-1a2b3c4d"
 MODULE_ADVICE = "hamok set enabled-modules none"
-BEGIN, FIRST_PIECE, SECOND_PIECE = 7, 9, 10  # the numbers of these requests
+BEGIN, FIRST_PIECE, SECOND_PIECE = ("BEGIN", 1), ("DATA", 1), ("DATA", 2)  # requests
 
 
 def dump_of_redis(script, *arguments):
@@ -82,14 +84,16 @@ def reading(node):
 @pytest.mark.smoke
 def test_restore_and_undo(node, dump):
     admin = Admin.of([node])
-    expect_run(admin.run("restore", dump), 1, f"has {KEYS} keys", "--yes")
+    expect_run(admin.run("restore", dump), 1, f"has {KEYS} keys", "from Redis 7.", "The cluster's 1 keys will be", "--yes")
     expect(os.listdir(admin.directory), [], "the files after a refusal")
     expect_run(admin.run("restore", "-", "--yes", stdin=dump.read_bytes()), 0, "To undo it", MODULE_ADVICE)
     (safety,) = safety_backups(admin)
     expect((node.do("DBSIZE"), safety.stat().st_mode & 0o777, len(os.listdir(safety.parents[1]))), (KEYS, 0o600, 1),
            "the keys, the safety backup's mode, and the files that are left")
     local = Admin("--socket", node.directory + "/admin.sock")
-    undone = expect_run(local.run("restore", safety.parent, "--yes"), 0, "has 1 keys")
+    undone = expect_run(local.run("restore", safety.parent, "--yes"), 0, "has 1 keys", "from this cluster",
+                        "seconds old", f"at least {KEYS - 1} keys will be lost")
+    check("raft-history" not in undone.stdout, "a node with a history needs no hold")
     expect(node.do("KEYS", "*"), ["old"], "the earlier data")
     node.do("CONFIG", "SET", "enabled-modules", "none")
     for done in (undone, expect_run(admin.run("restore", dump, "--yes"), 0)):
@@ -114,7 +118,7 @@ def test_refusals(node, dump):
             ("cut.rdb", data[:-20], "cut.rdb", "truncated"), ("a.gz", gzip.compress(b"REDIS"), "a.gz", "zcat"),
             ("log", b"*1\r\n$5\r\nMULTI\r\n", "log", "redis-cli --rdb"), ("x", b"", "y", "No such file"),
             ("redis/appendonlydir/x", b"", "redis", "has an AOF"), ("shards/shard-0.rdb", b"", "shards", "--merge"),
-            ("all/backup-1T2Z-3/dump.rdb", data, "all", "hamok restore all/backup-1T2Z-3"), ("x", b"", "-", "empty")):
+            (f"all/{BACKUP}/dump.rdb", data, "all", f"hamok restore all/{BACKUP}"), ("x", b"", "-", "empty")):
         path = pathlib.Path(admin.directory, name)
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(content)
@@ -133,8 +137,79 @@ def test_refusals(node, dump):
 
 
 def test_cluster_mode_is_refused(dump):
-    with nodes.Cluster(build.SERVER, 1, ["--cluster-enabled", "yes"]) as members:
-        expect_run(Admin.of(members).run("restore", dump, "--yes"), 1, "cluster mode")
+    with nodes.Cluster(build.SERVER, 1, ["--cluster-enabled", "yes"], standalone=True) as (node,):
+        for _, port in node.address, node.standalone:
+            done = Admin("--url", f"redis://127.0.0.1:{port}").run("restore", dump, "--yes")
+            expect_run(done, 1, "only an offline restore", "Restore a cluster")
+            expect(done.stdout, "", "the steps before the refusal")
+
+
+def test_file_changes_during_the_question(node):
+    admin, path = Admin.of([node]), pathlib.Path(node.directory, "dump.rdb")
+    node.do("SAVE")
+    shown = path.read_bytes()
+
+    def save():
+        node.do("SET", "new", 1)
+        node.do("SAVE")
+        return "y"
+
+    def overwrite():
+        path.write_bytes(shown)
+        return "y"
+    status, screen = admin.converse(["restore", str(path)], ("[y/N]", save))
+    expect([status, node.do("KEYS", "*")], [0, ["old"]], f"the file that was shown: {screen}")
+    node.do("SET", "newest", 1)
+    status, screen = admin.converse(["restore", str(path)], ("[y/N]", overwrite))
+    check(status == 1 and "has changed since it was checked" in screen and "paused" not in screen, screen)
+    expect(sorted(node.do("KEYS", "*")), ["newest", "old"], "the data")
+
+
+def test_file_of_another_cluster(node):
+    with nodes.Cluster(build.SERVER, 1) as (other,):
+        admin = Admin.of([other])
+        other.do("SET", "other", 1)
+        expect_run(admin.run("backup", "all"), 0)
+        (backup,) = pathlib.Path(admin.directory).glob("all/backup-*")
+        export = subprocess.run([PROGRAM, "restore", "--stdout", "--data-dir", other.directory, "--until", str(time.time())],
+                                capture_output=True, check=True).stdout
+    expect_run(Admin.of([node]).run("restore", backup), 1, "another cluster", f":{other.address[1]}")
+    expect_run(Admin.of([node]).run("restore", "-", stdin=export), 1, "another cluster")
+
+
+def test_client_limits(node):
+    path = dump_of_redis("for i = 1, 8000 do redis.call('set', i, ARGV[1]) end", os.urandom(800))
+    node.do("CONFIG", "SET", "maxmemory-clients", "256kb", "client-query-buffer-limit", "1mb", "proto-max-bulk-len", "1mb")
+    check("Starting again" not in expect_run(Admin.of([node]).run("restore", path, "--yes"), 0).stdout, "one attempt")
+    expect(node.do("DBSIZE"), 8000, "the keys")
+
+
+def test_earlier_flush_without_a_history():
+    with nodes.Cluster(build.SERVER, 1, ["--raft-log-retain", "0"]) as (node,):
+        admin, data = Admin.of([node]), pathlib.Path(scope.directory(), "my data")
+        data.symlink_to(node.directory)
+        node.do("SET", "first", 1)
+        while os.path.exists(data / "log-0000000001"):  # It would lead to both flushes without any snapshot.
+            node.do("PERSIST", "x" * 500000)
+            node.do("SAVE")
+        for command in ("SET second 1", "FLUSHALL", "SET third 1", "FLUSHALL"):
+            node.do(*command.split())
+        export = subprocess.run([PROGRAM, "restore", "--before-flush", "--stdout", "--data-dir", data],
+                                capture_output=True, check=True)
+        done = expect_run(admin.run("restore", "-", "--yes", "--safety-dir", "my backups", stdin=export.stdout), 0,
+                          "from this cluster", "in raft-history until 2")
+        expect(node.do("KEYS", "*"), ["third"], "the data before the last flush")
+        node.do("SAVE")
+        node.kill()
+        node.start()
+        nodes.await_ok(node, "SET later 1")
+        _, *words = shlex.split(re.search("prints: (.*)", export.stderr.decode())[1])
+        listed = subprocess.run([build.SERVER, *words], capture_output=True, text=True, check=True).stdout
+        expect_run(admin.run("restore", "--before", re.search(r"(\S+)  FLUSHALL removed 2", listed)[1], "--yes"), 0)
+        expect(sorted(node.do("KEYS", "*")), ["first", "second"], "the data before the first flush")
+        undo = shlex.split(re.search("To undo it, run: hamok (.*)", done.stdout)[1])
+        subprocess.run([PROGRAM, *undo, "--yes"], cwd=admin.directory, env=admin.environment, check=True)
+        expect(node.do("DBSIZE"), 0, "the data of the first safety backup")
 
 
 @pytest.mark.long
@@ -148,7 +223,7 @@ def test_killed_before_each_request(node, dump):
             check(f"round {rounds - 1}.".encode() in safety_backups(admin)[-1].read_bytes() or rounds == 1,
                   "the newest safety backup has the earlier data")
             node.do("EVAL", "redis.call('flushall') redis.call('set', 'old', ARGV[1])", 0, f"round {rounds}.")
-    expect((rounds, node.do("DBSIZE")), (SECOND_PIECE + 1, KEYS), "the requests, and the uninterrupted run")
+    expect((rounds, node.do("DBSIZE")), (11, KEYS), "the requests, and the uninterrupted run")
 
 
 @pytest.mark.no_sanitizers
@@ -184,7 +259,7 @@ def test_slow_safety_backup(node, dump):
 
 @pytest.mark.long
 @pytest.mark.no_sanitizers
-@pytest.mark.parametrize("request_number", [FIRST_PIECE - 1, FIRST_PIECE, SECOND_PIECE])
+@pytest.mark.parametrize("request_number", [("SYNC", 1), FIRST_PIECE, SECOND_PIECE], ids=str)
 def test_leader_is_killed(dump, request_number):
     with nodes.Cluster(build.SERVER, 3, nodes.CALM) as members:
         leader, follower = members.leader(), members.follower()
@@ -201,13 +276,15 @@ def test_leader_is_killed(dump, request_number):
 
 
 @pytest.mark.no_sanitizers
-def test_file_is_corrupted_after_its_check(node, dump):
+def test_file_is_overwritten_while_it_is_sent(node, dump):
     admin, data = Admin.of([node]), dump.read_bytes()
     path = pathlib.Path(shutil.copy(dump, admin.directory))
     with reading(node):
-        done = admin.run_paused(BEGIN, lambda _: path.write_bytes(data[:-1] + bytes([data[-1] ^ 1])),
-                                "restore", path, "--yes")
-    expect_run(done, 1, "the earlier data is back", "checksum")
+        def overwrite(_):
+            await_state(node, "loading")
+            path.write_bytes(data[:-1] + bytes([data[-1] ^ 1]))
+        done = admin.run_paused(SECOND_PIECE, overwrite, "restore", path, "--yes")
+    expect_run(done, 1, "the earlier data is back", "has changed since it was checked")
     expect([node.do("KEYS", "*"), node.do("INCR", "old")], [["old"], 2], "the data")
 
 
@@ -261,6 +338,9 @@ def test_history(node):
         expect(sorted(node.do("KEYS", "*")), ["later", "old"], "the keys before the flush")
     expect_run(admin.run("restore", "--until", f"{moment:.3f}", "--yes"), 0)
     expect(node.do("KEYS", "*"), ["old"], "the keys at that time")
+    for more in (["--yes"], ["--stdout", "--data-dir", node.directory]):
+        expect_run(admin.run("restore", "--until", int(time.time()) + 3600, *more), 1, "in the future")
+    expect_run(admin.run("restore", "--until", int(time.time()) + 1, "--yes"), 0)
     huge = pathlib.Path(admin.directory, "snapshot.rdb")
     huge.touch()
     os.truncate(huge, 1 << 42)

@@ -9,7 +9,7 @@ static const struct {
     const char *a, *b, *facts, *text;
 } obstacle_cases[] = {
     {"", "", "", ""},
-    {"cluster_enabled:1", "", "", "cluster mode"},
+    {"cluster_enabled:0\ncluster_mode:1", "", "", "cluster mode"},
     {"source_state:streaming", "", "", "follows a Redis"},
     {"source_state:none\nrestore_state:incomplete", "", "one_shard: no", ""},
     {"", "", "one_shard: yes", "only one shard"},
@@ -39,14 +39,64 @@ Test(restore_plan, refuses_only_what_cannot_work) {
         add_answer(&view, 1, obstacle_cases[i].a);
         add_answer(&view, 2, obstacle_cases[i].b);
         view_build(&view, 0);
-        struct finding obstacle = {0};
-        bool is_refused = restore_find_obstacle(&view, view_leader(&view, 0),
+        struct restore_obstacle obstacle = {0};
+        bool is_refused = restore_find_obstacle(&view, buffer_bytes(&view.answers[0].info),
                                                 bytes_of_text(obstacle_cases[i].facts), &obstacle);
         cr_expect(is_refused == (obstacle_cases[i].text[0] != '\0') &&
                       strstr(obstacle.text, obstacle_cases[i].text) != NULL,
                   "case %zu: %s", i, obstacle.text);
         view_clear(&view);
     }
+}
+
+static const struct {
+    const char *ids, *addresses;
+    enum restore_origin origin;
+} origin_cases[] = {
+    {"", "", ORIGIN_UNKNOWN},
+    {"aa", "", ORIGIN_THIS_CLUSTER},
+    {"bb aa", "x:1", ORIGIN_THIS_CLUSTER},
+    {"bb", "x:1 b:1", ORIGIN_SAME_ADDRESS},
+    {"aaa", "b:11 ab:1", ORIGIN_OTHER_CLUSTER},
+    {"bb", "", ORIGIN_OTHER_CLUSTER},
+};
+
+Test(restore_plan, recognizes_another_cluster) {
+    struct view view = {0};
+    add_answer(&view, 1, "");
+    buffer_append_format(&view.answers[0].status, "cluster aa\n");
+    view_build(&view, 0);
+    for (size_t i = 0; i < COUNT_OF(origin_cases); i++) {
+        struct backup_description description = {.ids = bytes_of_text(origin_cases[i].ids),
+                                                 .addresses =
+                                                     bytes_of_text(origin_cases[i].addresses)};
+        cr_expect_eq(restore_find_origin(&view, &description), origin_cases[i].origin, "case %zu",
+                     i);
+    }
+    buffer_clear(&view.answers[0].status);
+    cr_expect_eq(restore_find_origin(&view, &(struct backup_description){.ids = BYTES("aa")}),
+                 ORIGIN_UNKNOWN, "for a user who may not run RAFT STATUS");
+    view_clear(&view);
+}
+
+Test(restore_plan, gives_the_figures_of_the_question) {
+    static const struct {
+        int64_t seconds;
+        struct age age;
+    } cases[] = {{-5, {0, "seconds"}},
+                 {119, {119, "seconds"}},
+                 {120, {2, "minutes"}},
+                 {172799, {47, "hours"}},
+                 {172800, {2, "days"}}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct age age = restore_age(cases[i].seconds);
+        cr_expect(age.count == cases[i].age.count && strcmp(age.unit, cases[i].age.unit) == 0,
+                  "case %zu", i);
+    }
+    cr_expect_eq(restore_count_keys(BYTES("# Keyspace\r\n")), 0);
+    cr_expect_eq(restore_count_keys(BYTES("db0:keys=3,expires=1\r\ndb12:keys=4,expires=0\r\n")), 7);
+    cr_expect_not(restore_is_future(12000, 10000));
+    cr_expect(restore_is_future(12001, 10000));
 }
 
 /* The leader uses 800 bytes, and the smallest member has 128 MB. */
@@ -117,22 +167,22 @@ Test(restore_plan, recognizes_other_formats) {
                      kind_cases[i].kind, "case %zu", i);
 }
 
-#define FLUSH "T  --before 5:1  FLUSHALL removed 20 keys (user default)\n"
-#define RESTORE "T  --before 8:0  a restore removed 3 keys\n"
+#define FLUSH "flushall\t20\tT\t5:1\ttext\n"
+#define RESTORE "restore\t3\tT\t8:0\ttext\n"
 
 static const struct {
     const char *list, *position;
     size_t count;
     bool was_restored;
 } flush_cases[] = {
-    {"T  --until-index 0  the history begins\nThe history has no FLUSHALL\n", "", 0},
+    {"", "", 0},
     {FLUSH, "5:1", 1},
     {FLUSH RESTORE, "5:1", 1, true},
     {RESTORE FLUSH, "5:1", 1},
-    {FLUSH "T  --before 6:0  FLUSHALL removed 0 keys (user default)\n", "5:1", 1},
-    {FLUSH "T  --before 6:0  FLUSHDB of database 0 removed 10 keys (user a)\n", "6:0", 2},
-    {FLUSH "T  --before 6:0  SWAPDB 0 1 (user FLUSHALL)\n", "5:1", 1},
-    {FLUSH "T  --before 6:0  a full sync from a Redis removed 1 keys\n", "5:1", 1},
+    {FLUSH "flushall\t0\tT\t6:0\ttext\n", "5:1", 1},
+    {FLUSH "flushdb\t10\tT\t6:0\ttext\n", "6:0", 2},
+    {FLUSH "swapdb\t0\tT\t6:0\tflushall\n", "5:1", 1},
+    {FLUSH "sync\t1\tT\t6:0\ttext\n", "5:1", 1},
 };
 
 Test(restore_plan, picks_the_last_flush_that_removed_keys) {

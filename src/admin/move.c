@@ -78,21 +78,33 @@ struct move *move_open(const struct invocation *invocation) {
     return &move;
 }
 
-static const char *option_or(const struct invocation *invocation, const char *name,
-                             const char *other) {
-    const char *value = invocation_option(invocation, name);
-    return value != NULL ? value : other;
+static const char *source_options = "";
+
+static void read_path(const struct invocation *invocation, const char *name, const char **path) {
+    if (invocation_option(invocation, name) != NULL) *path = invocation_option(invocation, name);
+    if (*path != NULL)
+        source_options = formatted("%s %s %s", source_options, name, shell_word(*path));
 }
 
 struct ssl_ctx_st *move_load_tls(const struct invocation *invocation, struct tls_files files) {
-    files.ca = option_or(invocation, "--source-cacert", files.ca);
-    files.certificate = option_or(invocation, "--source-cert", files.certificate);
-    files.key = option_or(invocation, "--source-key", files.key);
+    read_path(invocation, "--source-cacert", &files.ca);
+    read_path(invocation, "--source-cert", &files.certificate);
+    read_path(invocation, "--source-key", &files.key);
     const char *error = "a certificate and its key belong together";
     bool is_paired = (files.certificate == NULL) == (files.key == NULL);
     struct ssl_ctx_st *tls = is_paired ? connection_load_tls(&files, &error) : NULL;
     if (tls != NULL) return tls;
     misuse("check --source-cacert, --source-cert and --source-key", "TLS for Redis: %s", error);
+}
+
+const char *move_command(const char *const *words) {
+    return formatted("%s%s", hamok_command(words), source_options);
+}
+
+const char *move_promotion(bool is_forced) {
+    return formatted("`%s`, and then: %s",
+                     HAMOK("cli", "REPLICAOF", "NO", "ONE", is_forced ? "FORCE" : NULL),
+                     move_command(WORDS("cut-over")));
 }
 
 const char *move_record_path(const struct move *move) {
@@ -120,7 +132,7 @@ enum copy_state move_observe(struct move *move) {
         if (has_info && !text_is(text_field(node->info, "source_state"), "ending"))
             return copy_state(node->info, move->redis.info);
         if ((!has_info && node->failure >= FAILURE_PERMISSION) || !request_pause(end_ms))
-            fail("see `hamok status`, and repeat the command", "%s: %s", remote_name(node),
+            fail(request_advice(), "%s: %s", remote_name(node),
                  has_info ? "REPLICAOF NO ONE has not ended" : node->error);
         if (!has_info)
             move->node = &move->nodes[(size_t)(node - move->nodes + 1) % move->node_count];
@@ -144,14 +156,16 @@ static const char *advise(const struct move *move, enum copy_state state, const 
     bool may_be_tls = move->redis.endpoint.tls != NULL &&
                       (strstr(cause, "TLS") != NULL || strstr(cause, "connection") != NULL);
     if (state == COPY_ONLY)
-        return "the cluster may have the only copy. To keep it: hamok cli REPLICAOF NO ONE FORCE, "
-               "and then: hamok cut-over. To replace it: hamok follow URL";
+        return formatted(
+            "the cluster may have the only copy. To keep it, run %s. To replace it: %s",
+            move_promotion(true), move_command(WORDS("follow", "URL")));
     return formatted("%s, and run hamok follow again. To stop following and accept writes without "
-                     "a complete copy: hamok cli REPLICAOF NO ONE FORCE, and then: hamok cut-over",
+                     "a complete copy, run %s",
                      !may_be_tls
                          ? "remove the cause"
                          : "append Redis's CA to each node's tls-ca-cert-file, and if Redis asks "
-                           "for certificates, the nodes' CA to its own");
+                           "for certificates, the nodes' CA to its own",
+                     move_promotion(true));
 }
 
 enum copy_state move_await_copy(struct move *move, int seconds) {
@@ -175,7 +189,7 @@ enum copy_state move_await_copy(struct move *move, int seconds) {
             fail(advise(move, state, wait), "the cluster cannot follow %s: %s",
                  remote_name(&move->redis), wait);
         if (seconds > 0 && now - began > (int64_t)seconds * 1000)
-            fail("see `hamok status`, and repeat the command", "after %d s, %s", seconds, wait);
+            fail(request_advice(), "after %d s, %s", seconds, wait);
         if (now - reported < REPORT_MS || strcmp(wait, last) == 0) continue;
         progress("Waiting: %s", last = wait);
         reported = now;

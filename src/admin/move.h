@@ -14,10 +14,6 @@
     {"--source-key", "FILE", "its private key"}
 /* clang-format on */
 
-/* The way to cut over from a Redis whose writes this program cannot stop. */
-#define UNFENCED_CUT_OVER                                                                          \
-    "stop the applications that write, run `hamok cli REPLICAOF NO ONE`, and then: hamok cut-over"
-
 /* The fence adds this to min-replicas-to-write, so the original value needs no record. */
 enum { FENCE = 1000 * 1000 };
 
@@ -41,6 +37,11 @@ struct move {
 struct move *move_open(const struct invocation *invocation);
 /* The options replace those of `files`. */
 struct ssl_ctx_st *move_load_tls(const struct invocation *invocation, struct tls_files files);
+/* Like hamok_command(), for `follow` and `cut-over`, which need the files of move_load_tls(). */
+const char *move_command(const char *const *words);
+/* The commands that end the following without a fence, and with `is_forced` without a whole copy.
+ */
+const char *move_promotion(bool is_forced);
 /* The file in which `follow` leaves the INFO of a Redis with Sentinels, for its list of replicas.
  * NULL if the directory is not writable. */
 const char *move_record_path(const struct move *move);

@@ -16,6 +16,11 @@ bool request_is_temporary(const char *error) {
     return false;
 }
 
+const char *request_advice(void) {
+    return formatted("remove the cause, and repeat the command. For the cause, see: %s",
+                     HAMOK("status"));
+}
+
 bool request_pause(int64_t deadline_ms) {
     if (connection_now_ms() >= deadline_ms) return false;
     usleep(PAUSE_US);
@@ -105,8 +110,7 @@ const redisReply *request(const struct target *target, const struct node *node,
     struct outcome outcome = request_try(target, node, words);
     if (outcome.error == NULL) return outcome.reply;
     bool is_denied = failure_of_error_reply(bytes_of_text(outcome.error)) == FAILURE_PERMISSION;
-    fail(is_denied ? failure_advice(FAILURE_PERMISSION)
-                   : "remove the cause, which hamok status may show, and repeat the command",
+    fail(is_denied ? failure_advice(FAILURE_PERMISSION) : request_advice(),
          "%s %s failed on %s: %s", words[0], words[1] == NULL ? "" : words[1], node->name,
          outcome.error);
 }

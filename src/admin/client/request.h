@@ -8,6 +8,8 @@
 
 /* Whether an error reply says that the same request may succeed soon. */
 bool request_is_temporary(const char *error);
+/* The next step after a failure whose cause is in the cluster. */
+const char *request_advice(void);
 /* For a loop that awaits a condition: pauses briefly, or returns false if connection_now_ms() has
  * reached the deadline. */
 bool request_pause(int64_t deadline_ms);

@@ -52,18 +52,29 @@ static bool is_cluster_port(struct connection *connection) {
     return false;
 }
 
-/* Whether two shards have this node's IP address and port, so that a router tells them apart by
- * the TLS name. redis-cli keeps its one name after a redirect, and would come back here forever. */
+/* The address of a node in a range of CLUSTER SLOTS, if it has that port. */
+static bool read_node(const redisReply *range, size_t index, uint16_t port,
+                      struct address *address) {
+    const redisReply *node = range->element[index];
+    return node->elements >= 2 && node->element[1]->integer == port &&
+           address_make(address, bytes_of(node->element[0]->str, node->element[0]->len), port);
+}
+
+/* Whether two nodes have the peer's IP address and port, so that a router tells them apart by the
+ * TLS name. redis-cli keeps its one name after a redirect, and would come back here forever. */
 static bool is_behind_router(struct connection *connection, const struct address *peer) {
     if (!is_cluster_port(connection)) return false;
-    const redisReply *reply =
-        connection_call(connection, REPLY_TIMEOUT_MS, WORDS("INFO", "cluster"));
-    struct bytes info = reply == NULL ? BYTES("") : bytes_of(reply->str, reply->len);
-    struct address other;
-    for (struct bytes line; text_next_numbered(&info, "shard", &line);)
-        if (answer_line_address(line, &other) && other.port == peer->port &&
-            strcmp(other.host, peer->host) != 0)
-            return resolves_to(&other, peer->ip);
+    const redisReply *ranges =
+        connection_call(connection, REPLY_TIMEOUT_MS, WORDS("CLUSTER", "SLOTS"));
+    struct address first = {0}, other;
+    for (size_t i = 0; ranges != NULL && i < ranges->elements; i++) {
+        for (size_t j = 2; j < ranges->element[i]->elements; j++) {
+            if (!read_node(ranges->element[i], j, peer->port, &other)) continue;
+            if (first.port == 0) first = other;
+            if (!address_equal(&first, &other))
+                return resolves_to(&first, peer->ip) && resolves_to(&other, peer->ip);
+        }
+    }
     return false;
 }
 

@@ -149,9 +149,12 @@ static void check_no_new_master(void) {
             unchecked = formatted("%s %s", unchecked, remote_name(other));
     for (const struct remote *other = replicas; other < replicas + replica_count; other++)
         if (copy_relative(move->redis.info, other->info) == RELATIVE_MASTER)
-            fail(formatted("after a failover, run: hamok follow redis%s://%s. If it has no writes "
-                           "that you need, stop it, and repeat the command",
-                           other->endpoint.tls != NULL ? "s" : "", remote_name(other)),
+            fail(formatted(
+                     "if it has no writes that you need, stop it, and repeat the command. After a "
+                     "failover, run: %s",
+                     move_command(WORDS("follow", formatted("redis%s://%s",
+                                                            other->endpoint.tls != NULL ? "s" : "",
+                                                            remote_name(other))))),
                  "%s was a replica of %s, but is a master now, whose writes the cluster lacks",
                  remote_name(other), remote_name(&move->redis));
 }
@@ -196,7 +199,8 @@ static void adopt_fence(void) {
 static void check_min_replicas(void) {
     long long possible = text_number(text_field(move->node->info, "min_slaves_possible_slaves"));
     if (possible >= 0 && possible < remote_min_replicas(move->node))
-        fail(formatted("add members, or run: hamok set min-replicas-to-write %lld", possible),
+        fail(formatted("add members, or run: %s",
+                       HAMOK("set", "min-replicas-to-write", formatted("%lld", possible))),
              "the cluster would refuse writes, because of its min-replicas-to-write");
 }
 
@@ -206,9 +210,10 @@ static void prepare(void) {
     if (!remote_refresh(redis))
         fail(redis->failure >= FAILURE_TLS
                  ? remote_advice(redis)
-                 : "after a failover, run hamok follow with the new master. Otherwise start it and "
-                   "repeat the command. If it is lost, accept what has arrived with: hamok cli "
-                   "REPLICAOF NO ONE, and then: hamok cut-over",
+                 : formatted("after a failover, run hamok follow with the new master. Otherwise "
+                             "start it and "
+                             "repeat the command. If it is lost, accept what has arrived with %s",
+                             move_promotion(false)),
              "cannot ask %s for its last writes: %s", remote_name(redis), redis->error);
     const char *unfenced = find_servers();
     int64_t minimum = remote_min_replicas(redis);
@@ -218,8 +223,9 @@ static void prepare(void) {
     check_no_new_master();
     const char *obstacle = remote_fence_obstacle(redis);
     if (obstacle != NULL)
-        fail("correct that, or " UNFENCED_CUT_OVER, "cannot stop the writes of %s: %s",
-             remote_name(redis), obstacle);
+        fail(formatted("correct that, or stop the applications that write, and run %s",
+                       move_promotion(false)),
+             "cannot stop the writes of %s: %s", remote_name(redis), obstacle);
     for (size_t i = 0; i < server_count; i++)
         check_no_sentinel(servers[i]);
     if (unfenced != NULL)
@@ -243,8 +249,7 @@ static void promote(void) {
     }
     if (state == COPY_STOPPED) at_exit = FENCE_LIFTED;
     if (state >= COPY_STOPPED) move_await_copy(move, CATCH_UP_SECONDS); /* reports the reason */
-    if (state != COPY_NONE)
-        fail("see `hamok status`, and repeat the command", "the promotion failed: %s", error);
+    if (state != COPY_NONE) fail(request_advice(), "the promotion failed: %s", error);
     at_exit = FENCE_IGNORED;
 }
 
@@ -323,7 +328,7 @@ static int run(const struct invocation *invocation) {
     move = move_open(invocation);
     bool is_known = find_redis(invocation), promotes = is_following();
     if (!is_known && (promotes || !has_leftovers()))
-        fail("run: hamok follow URL", "the cluster follows no Redis");
+        fail(formatted("run: %s", HAMOK("follow", "URL")), "the cluster follows no Redis");
     if (promotes) {
         atexit(leave);
         move_catch_signals();
@@ -348,12 +353,12 @@ static int run(const struct invocation *invocation) {
              "%s accepts writes again, and the cluster does not get them", name);
     if (server_count == 0)
         progress("Warning: this run has not stopped the writes on %s. If it has accepted any since "
-                 "the promotion, the cluster lacks them. To start over, run: hamok follow URL",
-                 name);
+                 "the promotion, the cluster lacks them. To start over, run: %s",
+                 name, move_command(WORDS("follow", "URL")));
     if (unchecked[0] != '\0')
         progress("Warning: former replicas of %s could not be asked:%s. If a failover has made one "
-                 "a master, the cluster lacks its writes. To start over, run: hamok follow URL",
-                 name, unchecked);
+                 "a master, the cluster lacks its writes. To start over, run: %s",
+                 name, unchecked, move_command(WORDS("follow", "URL")));
     progress("Point your applications at the cluster. Then stop %s and its replicas, because they "
              "still serve reads, which become stale.",
              name);

@@ -92,7 +92,8 @@ static void check_replication(struct remote *redis) {
     }
     fail(redis->failure == FAILURE_PERMISSION
              ? "give the user +psync +replconf +ping +info, or name another with --source-user"
-             : "stop the applications that write, export an RDB file, and run: hamok restore FILE",
+             : formatted("stop the applications that write, export an RDB file, and run: %s",
+                         HAMOK("restore", "FILE")),
          "%s does not allow replication: %s", remote_name(redis), redis->error);
 }
 
@@ -112,8 +113,9 @@ static void check_source(struct move *move) {
         progress("Note: %s refuses writes. Finish with hamok cut-over, or %s", name, reopen);
     const char *unfenced = remote_fence_obstacle(redis);
     if (unfenced != NULL)
-        progress("Note: hamok cut-over cannot stop the writes of %s: %s. Instead, %s", name,
-                 unfenced, UNFENCED_CUT_OVER);
+        progress("Note: hamok cut-over cannot stop the writes of %s: %s. Instead, stop the "
+                 "applications that write, and run %s",
+                 name, unfenced, move_promotion(false));
 }
 
 static void check_data(struct bytes theirs) {
@@ -276,7 +278,8 @@ static int run(const struct invocation *invocation) {
     progress("The cluster has all data of %s. It keeps following, and refuses writes.",
              remote_name(&move->redis));
     note_sentinels(move);
-    progress("Next: create your ACL users, which are not copied, and run: hamok cut-over");
+    progress("Next: create your ACL users, which are not copied, and run: %s",
+             move_command(WORDS("cut-over")));
     return 0;
 }
 

@@ -25,7 +25,7 @@ struct obstacle copy_source_obstacle(struct bytes theirs) {
         return (struct obstacle){"belongs to a Redis Cluster", "use hamok-move-in"};
     if (version(theirs) < 60200)
         return (struct obstacle){"is older than Redis 6.2",
-                                 "upgrade it, or load its dump with: hamok restore FILE"};
+                                 "upgrade it, or load its dump with hamok restore"};
     if (failover.size > 0 && !text_is(failover, "no-failover"))
         return (struct obstacle){"is running a FAILOVER", "wait, or send it FAILOVER ABORT"};
     if (!text_is(text_field(theirs, "role"), "master"))

@@ -11,7 +11,7 @@ import urllib.parse
 
 import pytest
 
-from harness import build, nodes, scope
+from harness import build, nodes, scope, shards
 from harness.admin import PROGRAM, Admin, SetUp, enter_network
 from harness.checks import check, expect
 from harness.connection import Connection
@@ -28,16 +28,20 @@ def certificates(directory, names="localhost"):
     return path / "ca.crt"
 
 
-def start_node(ca, *arguments):
+def add_tls(node, ca):
     """`tls` is the address of its TLS port."""
+    node.tls = ("127.0.0.1", nodes.free_port([node.address[1]]))
+    node.command += ["--tls-port", str(node.tls[1]), "--tls-auth-clients", "no", "--tls-ca-cert-file", str(ca),
+                     "--tls-cert-file", f"{ca.parent}/server.crt", "--tls-key-file", f"{ca.parent}/server.key"]
+
+
+def start_node(ca, *arguments):
     port, configuration = nodes.free_port([]), pathlib.Path(scope.directory(), "hamok.conf")
     configuration.touch()
     node = nodes.Node(build.SERVER, port, f"{configuration.parent}/node", ["--requirepass", PASSWORD])
-    node.tls = ("127.0.0.1", nodes.free_port([port]))
     node.command.insert(1, str(configuration))
-    node.command += ["--tls-port", str(node.tls[1]), "--tls-auth-clients", "no", "--tls-ca-cert-file", str(ca),
-                     "--tls-cert-file", f"{ca.parent}/server.crt", "--tls-key-file", f"{ca.parent}/server.key",
-                     *arguments]
+    node.command += arguments
+    add_tls(node, ca)
     node.start()
     wait_until(node.has_logged_ready, "the node serves", [node])
     return node
@@ -79,6 +83,8 @@ def test_options(directory):
     expect(succeed(admin, "cli", "ECHO", "-a", VALKEYCLI_AUTH=PASSWORD), "-a", "a word of the Redis command")
     succeed(admin, "cli", "--askpass", "-n", "2", "-x", "SET", "k", stdin=f"{PASSWORD}\r\nrest".encode())
     expect(succeed(Admin("-s", directory / "socket"), "-n", "2", "cli", *login, "GET", "k"), "rest", "-s and -n")
+    refuse(admin, "out of range", "cli", *login, "-n", "99", "SET", "stray", "1")
+    expect(do(node, "EXISTS", "stray"), 0, "no write to another database")
     succeed(admin, "set", "-4", "list-max-listpack-size", "-4", *login)
     expect(do(node, "CONFIG", "GET", "list-max-listpack-size")[1], "-4", "a negative value")
     for reason, *words in (("-a needs", "-a" + PASSWORD), ("seconds", "-t", "soon"), ("from 1 to", "-p", "65536"),
@@ -178,6 +184,27 @@ def test_name_with_several_addresses(directory):
 
 
 @pytest.mark.isolated
+def test_redirects(directory):
+    """The key a belongs to the second shard."""
+    enter_network()
+    ca, both = certificates(directory, "a.example,b.example"), shards.Shards(build.SERVER, [1, 1], spread=True)
+    members = {host: cluster.nodes[0] for host, cluster in zip(("a.example", "b.example"), both.clusters)}
+    for host, node in members.items():
+        add_tls(node, ca)
+        node.command += ["--cluster-announce-hostname", host, "--cluster-announce-tls-port", "7003",
+                         "--cluster-preferred-endpoint-type", "hostname"]
+    Router(("10.9.0.1", 7003), None, {host: node.tls for host, node in members.items()})
+    Router(("10.9.0.2", 7003), members["b.example"].tls)
+    admin = Admin("-h", "a.example", "-p", 7003, "--cacert", ca)
+    with both:
+        wait_until(lambda: all(host in admin.run("cli", "CLUSTER", "SLOTS").stdout for host in members), "the names")
+        expect(succeed(admin, "cli", "SET", "a", "1"), "OK", "each shard has its own address")
+        with replaced("/etc/hosts", "10.9.0.1 a.example b.example\n"):
+            refuse(admin, "MOVED 15495 b.example:7003", "cli", "GET", "a")
+            expect(succeed(admin, "cli", "-h", "b.example", "GET", "a"), "1", "the node that it names")
+
+
+@pytest.mark.isolated
 def test_setup_and_printed_commands(directory):
     setup = SetUp("a.example", "b.example", "c.example", "--no-tls")
     scope.on_exit(lambda: [node.kill() for node in setup.nodes.values()])
@@ -207,7 +234,7 @@ def test_setup_and_printed_commands(directory):
 @pytest.mark.long
 def test_slow_link(directory):
     ca = certificates(directory)
-    router = Router(("127.0.0.1", 0), start_node(ca).tls, round_trip=0.6)
+    router = Router(("127.0.0.1", 0), start_node(ca).tls, round_trip=0.4)
     admin = Admin("-u", f"rediss://localhost:{router.port}", "--cacert", ca, REDISCLI_AUTH=PASSWORD)
     succeed(admin, "status")
     succeed(admin, "backup", "copies")
@@ -234,7 +261,7 @@ def test_dead_name_server(directory):
     dead.bind(("127.0.0.2", 53))
     alive.bind(("127.0.0.3", 53))
     threading.Thread(target=answer_lookups, args=[alive], daemon=True).start()
-    with dead, replaced("/etc/resolv.conf", "nameserver 127.0.0.2\nnameserver 127.0.0.3\n"):
+    with dead, replaced("/etc/resolv.conf", "nameserver 127.0.0.2\nnameserver 127.0.0.3\noptions timeout:2\n"):
         admin = Admin("--url", f"redis://far.example:{node.address[1]}", REDISCLI_AUTH=PASSWORD)
         succeed(admin, "status")
         succeed(admin, "backup", "copies")

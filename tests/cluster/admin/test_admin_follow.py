@@ -167,7 +167,7 @@ def test_refusals():
 
     ask(redis, "DEL large")
     run(admin, 0, "cannot stop the writes", "follow", url(redis).replace("//", "//copier@"))
-    run(admin, 1, "hamok cli REPLICAOF NO ONE", "cut-over")
+    run(admin, 1, f"hamok cli --url {admin.target[1]} REPLICAOF NO ONE", "cut-over")
     expect(ask(redis, "INCR n"), 1, "Redis accepts writes")
     run(admin, 0, "accepts writes", "cut-over", "--source-user", "default")
 

@@ -11,7 +11,7 @@
 #include "src/admin/survey.h"
 #include "src/admin/terminal.h"
 
-enum { OWN_WORDS_MAX = 32, REPLY_TIMEOUT_MS = 1500 };
+enum { OWN_WORDS_MAX = 32, REPLY_TIMEOUT_MS = 1500, SELECT_TIMEOUT_MS = 30 * 1000 };
 
 static struct address choose_node(const struct invocation *invocation,
                                   const struct target *target) {
@@ -78,6 +78,18 @@ static bool is_behind_router(struct connection *connection, const struct address
     return false;
 }
 
+/* After a failed SELECT, redis-cli would run the command in database 0. */
+static const char *checked_database(struct connection *connection, int64_t database) {
+    if (database == 0) return NULL;
+    const char *number = formatted("%lld", (long long)database);
+    const redisReply *reply =
+        connection_call(connection, SELECT_TIMEOUT_MS, WORDS("SELECT", number));
+    if (reply != NULL && reply->type != REDIS_REPLY_ERROR) return number;
+    const char *error = formatted("%s", reply != NULL ? reply->str : connection_error(connection));
+    connection_close(connection);
+    fail("name another database with -n", "SELECT %s failed: %s", number, error);
+}
+
 static const char **add_option(const char **at, const char *name, const char *value) {
     if (value == NULL) return at;
     *at++ = name;
@@ -107,6 +119,7 @@ static const char **add_node(const char **at, const struct target *target,
         setenv("REDISCLI_AUTH", endpoint.password, 1);
     unsetenv("VALKEYCLI_AUTH");
     at = add_option(at, "--user", target->user);
+    at = add_option(at, "-n", checked_database(connection, target->database));
     at = add_option(at, "-s", target->socket);
     if (target->socket == NULL) {
         struct address peer = connection_peer(connection);
@@ -136,8 +149,6 @@ static int run(const struct invocation *invocation) {
         memory_allocate_zeroed((OWN_WORDS_MAX + invocation->count) * sizeof(*words));
     *at++ = "redis-cli";
     at = add_node(at, target, &address);
-    if (target->database > 0)
-        at = add_option(at, "-n", formatted("%lld", (long long)target->database));
     if (invocation_option(invocation, "-2") != NULL) *at++ = "-2";
     if (invocation_option(invocation, "-3") != NULL) *at++ = "-3";
     for (size_t i = 0; i < invocation->count; i++)

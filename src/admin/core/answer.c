@@ -113,9 +113,11 @@ const char *failure_advice(enum failure failure) {
     static const char *const advice[] = {
         [FAILURE_NONE] = "",
         [FAILURE_NOT_ASKED] = "to ask every node, use --setup, or --url with a member's address",
-        [FAILURE_NETWORK] = "check that the node runs, and its address. A TLS port needs rediss://",
-        [FAILURE_TIMEOUT] = "check the machine, its firewall, and whether the port uses TLS",
-        [FAILURE_TLS] = "check --cacert, --cert and the certificate's names and expiry. "
+        [FAILURE_NETWORK] =
+            "check that the node runs, and its address. A TLS port needs rediss:// or --tls",
+        [FAILURE_TIMEOUT] = "check the machine, its firewall, and whether the port uses TLS. A "
+                            "slow link needs --connect-timeout",
+        [FAILURE_TLS] = "check --cacert, --cert, --sni and the certificate's names and expiry. "
                         "hamok-init --renew extends its certificates",
         [FAILURE_FOREIGN] = "check which server listens at that address",
         [FAILURE_REFUSED] = "try again. If this lasts, read the node's server log",

@@ -99,6 +99,19 @@ def test_options(directory):
         expect(arguments[5:], ["-3", *(word for word in words if word not in ("--", *login))], "the child's arguments")
 
 
+def test_commands_of_two_words():
+    admin = Admin("-h", "127.0.0.1")
+    topics = [re.findall("^usage: (hamok [a-z ]*[a-z])", succeed(admin, *words), re.M)
+              for words in (("help", "backup"), ("backup", "list", "--help"))]
+    expect(topics, [["hamok backup", "hamok backup list", "hamok backup verify"], ["hamok backup list"]], "the help")
+    refuse(admin, "backup list has no option --keep", "backup", "--keep", "1", "list", ".")
+    for line, completions in (("b", "backup"), ("backup -4 v", "verify"), ("help backup l", "list"), ("-u b", ""),
+                              ("backup --me", "--merge"), ("backup list --me", ""), ("backup list v", "")):
+        script = f"COMP_WORDS=(hamok {line}); COMP_CWORD={len(line.split())}; _hamok; echo ${{COMPREPLY[@]}}"
+        found = subprocess.check_output(["bash", "-ec", succeed(admin, "help", "completion") + "\n" + script], text=True)
+        expect(found.strip(), completions, f"the completions of hamok {line}")
+
+
 def test_password_is_wiped():
     with socket.create_server(("127.0.0.1", 0)) as silent:
         silent.settimeout(60)
@@ -193,7 +206,7 @@ def test_redirects(directory):
         add_tls(node, ca)
         node.command += ["--cluster-announce-hostname", host, "--cluster-announce-tls-port", "7003",
                          "--cluster-preferred-endpoint-type", "hostname"]
-    Router(("10.9.0.1", 7003), None, {host: node.tls for host, node in members.items()})
+    Router(("10.9.0.1", 7003), members["a.example"].tls, {"b.example": members["b.example"].tls})
     Router(("10.9.0.2", 7003), members["b.example"].tls)
     admin = Admin("-h", "a.example", "-p", 7003, "--cacert", ca)
     with both:

@@ -22,6 +22,7 @@ static const char *const admin_sockets[] = {"/var/lib/hamok/admin.sock", "/data/
 static struct options options;
 static const char **const values = options.values;
 static struct url url;
+static bool is_redis_cli; /* the options mean exactly what they mean to redis-cli */
 
 static bool has(enum target_option option) {
     return values[option] != NULL;
@@ -103,8 +104,9 @@ static bool use_url(struct target *target) {
     if (error != NULL)
         misuse("write it like redis://a.example:6379, or rediss://a.example for TLS",
                "the URL is invalid: %s", error);
-    url_settle(&url, target->user,
-               target->password != NULL ? target->password : options_password_variable());
+    if (!is_redis_cli)
+        url_settle(&url, target->user,
+                   target->password != NULL ? target->password : options_password_variable());
     if (url.password[0] != '\0' && options.is_argument[OPTION_URL])
         misuse("put the password into REDISCLI_AUTH, or the whole URL into HAMOK_URL. Name a user "
                "with --user",
@@ -247,7 +249,11 @@ const struct target *target_of_redis_cli(const char *const *words, const struct 
     options = options_read(&invocation, false);
     memory_release(invocation.options);
     if (used == 0) return NULL;
+    is_redis_cli = true;
     options.is_argument[OPTION_URL] = false; /* The words come from a variable. */
+    for (size_t i = OPTION_CA; i <= OPTION_CIPHERSUITES && !has(OPTION_TLS) && !has(OPTION_URL);
+         i++)
+        values[i] = NULL;
     values[OPTION_HOST] = has(OPTION_SOCKET) ? NULL : formatted("%s", address_text(address).text);
     values[OPTION_PORT] = NULL;
     struct target *target = make_target();

@@ -215,10 +215,21 @@ static void start(const struct invocation *invocation, struct move *move, bool d
     fail(failure_advice(move->node->failure), "REPLICAOF failed: %s", move->node->error);
 }
 
+/* The user may believe that they encrypt the connection to Redis. */
+static void refuse_tls_options(const struct invocation *invocation) {
+    for (const char *const *name = WORDS("--tls", "--source-cacert", "--source-cert");
+         *name != NULL; name++)
+        if (invocation_option(invocation, *name) != NULL)
+            misuse("begin Redis's URL with rediss://. If only the cluster has TLS, name it with "
+                   "--setup or --url rediss://HOST instead",
+                   "%s is given, but the connection to Redis would not use TLS", *name);
+}
+
 static struct move *open_both(const struct invocation *invocation) {
     const char *error = url_parse(&url, bytes_of_text(invocation->arguments[0]));
     if (error != NULL) misuse("write it like redis://old.example", "the URL is invalid: %s", error);
     if (!url.is_ambiguous) refuse_password();
+    if (!url.has_tls) refuse_tls_options(invocation);
     struct tls_files files = {0};
     options_apply_url(&url, &files, url.has_tls);
     if (url.database > 0) progress("Note: the URL names a database, but all databases are copied");

@@ -132,10 +132,14 @@ def test_urls_and_tls(directory):
         refuse(Admin("-u", f"redis://{login}@{plain}", **variables), "URL has a password", "status")
         refuse(Admin.of([node], REDISCLI_AUTH=PASSWORD, SOURCE_AUTH=variables.get("REDISCLI_AUTH", "")),
                "URL has a password", "follow", f"redis://{login}@{plain}")
+    refuse(Admin("-p", node.tls[1], "--cacert", ca, REDISCLI_AUTH=PASSWORD, SOURCE_AUTH=PASSWORD), "would not use TLS",
+           "follow", f"redis://{plain}", "--tls")
     check(PASSWORD.encode() not in router.requests, router.requests)
     refuse(Admin("-u", f"redis://{PASSWORD}@{plain}", REDISCLI_AUTH="stale"), "USER@", "set", "databases", "20")
 
     expect(succeed(Admin("-4", HAMOK_URL=f"valkey://{PASSWORD}@{plain}"), "cli", "ACL", "WHOAMI"), "default", "password")
+    subprocess.run([PROGRAM + "-backup", plain, directory / "copies"], check=True, capture_output=True,
+                   env={"REDIS_CLI": f"redis-cli -u redis://{PASSWORD}@{plain}", "REDISCLI_AUTH": "stale"})
     check(" db=3 " in (client := succeed(Admin("--url", f"redis://app@{plain}/3", REDISCLI_AUTH="other"),
                                          "cli", "CLIENT", "INFO")) and " user=app " in client, client)
     parameters = f"?ssl_cert_reqs=required&ssl_ca_certs={urllib.parse.quote(str(ca))}"

@@ -70,6 +70,11 @@ static bool attempt(struct fetch *fetch, const struct address *node) {
     return fetch_files(fetch);
 }
 
+/* A node that has made no backup has already retried, and each of its attempts pauses writes. */
+static bool is_hopeless(const struct fetch *fetch) {
+    return fetch->failure == FAILURE_NONE || strstr(fetch->error, "no backup was made") != NULL;
+}
+
 /* Each known node is tried once. After an interruption, they are tried for a while. The first
  * error is reported, because the later ones may be those of witnesses. */
 static bool fetch_from_any(struct fetch *fetch) {
@@ -80,7 +85,7 @@ static bool fetch_from_any(struct fetch *fetch) {
         return false;
     int64_t deadline_ms = 0;
     size_t index = 0;
-    for (int interruptions = 0; fetch->failure != FAILURE_NONE;) {
+    for (int interruptions = 0; !is_hopeless(fetch);) {
         interruptions += fetch->was_interrupted;
         if (fetch->was_interrupted) deadline_ms = connection_now_ms() + PATIENCE_MS;
         struct address node = next_node(fetch->nodes, &index);
@@ -192,12 +197,15 @@ static void stop(int number) {
     _exit(1);
 }
 
-struct backup_result backup_run(const struct backup_request *request, int64_t keep) {
+void backup_prepare_process(void) {
     umask(077); /* The files contain password hashes. */
     signal(SIGXFSZ, SIG_IGN);
     signal(SIGTERM, stop);
     if (signal(SIGINT, stop) == SIG_IGN) signal(SIGINT, SIG_IGN);
     if (signal(SIGHUP, stop) == SIG_IGN) signal(SIGHUP, SIG_IGN); /* as after nohup */
+}
+
+struct backup_result backup_run(const struct backup_request *request, int64_t keep) {
     struct backup_result result = backup_take(request);
     if (result.path == NULL || keep == 0) return result;
     result.error = directory_prune(directory_of(request), keep, result.path, &result.description);

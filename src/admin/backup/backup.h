@@ -34,7 +34,9 @@ void backup_abandon(void);
 /* The program that merges the files of shards. */
 const char *backup_merger(void);
 
-/* backup_take() for a command of its own. A signal ends the program with status 1, and leaves no
- * files. Unless `keep` is 0, old backups are pruned; the result may then have a path and an error.
- */
+/* For a command that only takes a backup. From now on, a signal ends the program with status 1, and
+ * leaves no files. */
+void backup_prepare_process(void);
+/* backup_take(), and then the pruning unless `keep` is 0. If only that fails, the result has both a
+ * path and an error. */
 struct backup_result backup_run(const struct backup_request *request, int64_t keep);

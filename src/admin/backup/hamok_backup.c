@@ -74,6 +74,7 @@ static const char *advice_for(const struct backup_result *result) {
 }
 
 static int run(struct backup_request *request, int64_t keep) {
+    backup_prepare_process();
     request->target = read_target(&request->node);
     if (request->target == NULL)
         return complain("REDIS_CLI must be redis-cli or valkey-cli with connection options, "

@@ -11,6 +11,7 @@ static int run(const struct invocation *invocation) {
         misuse("write it like: --keep 7", "--keep needs a number from 1 on");
     if (invocation->arguments[0][0] == '\0')
         misuse("name the directory for the backups", "DIR is empty");
+    backup_prepare_process();
     target_default_to_localhost(invocation);
     const struct target *target = target_open(invocation);
     /* A named node needs no survey, which would leave a backup user's denial in ACL LOG. */

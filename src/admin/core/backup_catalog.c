@@ -19,10 +19,17 @@ struct backup_description backup_description_parse(struct bytes text) {
                                        text_number(text_field(text, "keys"))};
 }
 
+/* A word is NAME, or NAME@PLACE if the name may mean something else in another place. */
+static bool words_match(struct bytes a, struct bytes b) {
+    struct bytes name, other;
+    return text_split(&a, '@', &name) && text_split(&b, '@', &other) && bytes_equal(name, other) &&
+           (a.size == 0 || b.size == 0 || bytes_equal(a, b));
+}
+
 static bool share_word(struct bytes a, struct bytes b) {
     for (struct bytes word; text_split(&a, ' ', &word);)
         for (struct bytes rest = b, other; text_split(&rest, ' ', &other);)
-            if (word.size > 0 && bytes_equal(word, other)) return true;
+            if (words_match(word, other)) return true;
     return false;
 }
 
@@ -39,12 +46,22 @@ static bool is_direct(const struct dump_head *head, const struct backup_route *r
     return false;
 }
 
-/* The address by which this machine knows a member that calls itself by a loopback address. */
-static void add_routed(struct buffer *words, const struct backup_route *route, uint16_t port) {
+/* Whether this machine calls a member what the cluster calls it. */
+static bool shares_names(const struct dump_head *head, const struct backup_route *route) {
+    for (size_t i = 0; i < head->member_count && route->socket == NULL; i++)
+        if (strcmp(head->members[i].host, route->address.host) == 0)
+            return !address_is_loopback(&route->address);
+    return false;
+}
+
+/* Adds the route with this port, as the place of `member` unless that is NULL. */
+static void add_routed(struct buffer *words, const struct address *member,
+                       const struct backup_route *route, uint16_t port) {
     struct address address = route->address;
     struct buffer word = {};
     address.port = port;
     if (strcmp(address.host, "localhost") == 0) strcpy(address.host, "127.0.0.1");
+    if (member != NULL) buffer_append_format(&word, "%s@", address_text(member).text);
     buffer_append_format(&word, "%s",
                          route->socket != NULL ? route->socket : address_text(&address).text);
     if (route->socket != NULL || address_is_loopback(&address))
@@ -55,15 +72,22 @@ static void add_routed(struct buffer *words, const struct backup_route *route, u
     buffer_clear(&word);
 }
 
+/* All single nodes call themselves 127.0.0.1, and two sets of containers may have the same names.
+ * The route tells them apart. */
 static void add_addresses(struct buffer *words, const struct dump_head *head,
                           const struct backup_route *route) {
-    if (head->member_count == 0 && route != NULL) add_routed(words, route, route->address.port);
+    if (head->member_count == 0 && route != NULL)
+        add_routed(words, NULL, route, route->address.port);
     for (size_t i = 0; i < head->member_count; i++) {
         const struct address *member = &head->members[i];
-        if (!address_is_loopback(member))
+        bool is_loopback = address_is_loopback(member);
+        if (!is_loopback && (route == NULL || shares_names(head, route)))
             add_word(words, bytes_of_text(address_text(member).text));
+        else if (!is_loopback)
+            add_routed(words, member, route, route->address.port);
         else if (route != NULL)
-            add_routed(words, route, is_direct(head, route) ? member->port : route->address.port);
+            add_routed(words, NULL, route,
+                       is_direct(head, route) ? member->port : route->address.port);
     }
 }
 

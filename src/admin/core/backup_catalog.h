@@ -35,8 +35,7 @@ struct backup_contents {
 };
 
 /* Adds a file whose head, or more, was scanned. Returns NULL, or words that complete "the file
- * ...". Every machine has the same loopback addresses, so those are replaced according to the
- * route, or omitted if that is NULL. */
+ * ...". If `route` is NULL, loopback addresses are omitted, because every machine has them. */
 const char *backup_contents_add(struct backup_contents *contents, const struct dump_scan *scan,
                                 const struct backup_route *route);
 /* It points into the contents, and has the time of their first file. */

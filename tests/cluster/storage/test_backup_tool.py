@@ -75,6 +75,12 @@ def test_tls_and_users(directory):
         folder = back_up(port, target, REDIS_CLI=f"{cli} --user backup", REDISCLI_AUTH="word")
         folders = {folder, back_up(port, target, REDIS_CLI=cli, REDISCLI_AUTH="sesame")}
 
+        # No certificate names 127.1, and the variables of `hamok` do not apply.
+        done = subprocess.run([HAMOK_BACKUP, f"127.1:{port}", directory / "other"], capture_output=True, check=False,
+                              env={"REDIS_CLI": f"/opt/{cli.replace('redis', 'valkey', 1)} -c -n 0 -a sesame",
+                                   "HAMOK_URL": "redis://127.0.0.1:1", "HAMOK_USER": "nobody"})
+        check(done.returncode == 0 and done.stdout.count(b"\n") == 1, done)
+
         def expect_failure(text, **environment):
             done = run(port, target, "--keep", "1", **environment)
             check(done.returncode == 1 and text in done.stderr, f"{environment}: {done}")

@@ -200,6 +200,24 @@ static bool conflicts_with_cluster_mode(struct import *import) {
     return true;
 }
 
+/* True if it has failed. Without a claim, the group would serve the other shards' slots as empty.
+ */
+static bool lacks_claim(struct import *import) {
+    const struct server *server = import->server;
+    uint32_t missing = rdb_reader_statistics(import->reader).missing_slots;
+    if (missing == 0 || !CONFIG_IS_ON(&server->config, CLUSTER_ENABLED) ||
+        identity_is_founded(&server->identity))
+        return false;
+    import->failed = true;
+    buffer_append_format(import->error,
+                         "%s/%s is the backup of one shard, and lacks the keys of %u of the 16384 "
+                         "slots: add cluster-meet with a node of each shard, or start from the "
+                         "file of hamok backup --merge. To read only this shard's keys, start "
+                         "without cluster-enabled",
+                         server->directory, import->name, missing);
+    return true;
+}
+
 /* True if it has failed. A backup of Hamok may have a library that its cluster could not load
  * either, and may be the last copy of the keys. */
 static bool has_bad_library(struct import *import, bool is_backup) {
@@ -276,7 +294,7 @@ static bool finish_reading(struct import *import) {
         return fail(import, "its change feeds are corrupt");
     storages_need_modules(import->storages, rdb_reader_statistics(import->reader).modules);
     take_modules(import);
-    if (conflicts_with_cluster_mode(import)) return true;
+    if (lacks_claim(import) || conflicts_with_cluster_mode(import)) return true;
     if (has_bad_library(import, rdb_reader_is_ours(import->reader))) return true;
     /* A durable node's dump is a backup. Without a log, it is also how a replica restarts. */
     bool may_follow =

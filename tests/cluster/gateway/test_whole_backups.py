@@ -19,6 +19,7 @@ pytestmark = pytest.mark.no_sanitizers
 
 KEYS = [f"key{number}" for number in range(1000)]
 LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
+CLUSTER_MODE = ("--cluster-enabled", "yes")
 ONE_SHARD = "is the backup of one shard"
 
 
@@ -59,6 +60,27 @@ def write(node, *lines):
             check(not shards.is_error(reply), f"{line}: {reply}")
 
 
+def restore_in_cluster_mode(dump, keys):
+    """Of the shard with the slots 0 to 8191."""
+    (node,) = cluster_with(dump, *CLUSTER_MODE).nodes
+    plain = list(node.command)
+    result = run(*plain)
+    check(result.returncode == 1 and ONE_SHARD in result.stdout + result.stderr
+          and "add cluster-meet" in result.stdout + result.stderr, f"the start is refused: {result}")
+    for arguments in (["--cluster-meet", "%s:%d" % node.address], []):  # The remedy, and a restart without it.
+        node.command = plain + arguments
+        node.start()
+        await_fact(lambda: node.has_logged_ready() and "cluster_slots_vacant:8192" in node.do("CLUSTER", "INFO"),
+                   "the group serves only the file's slots")
+        expect([node.do("DBSIZE"), node.do("SAVE")], [keys, "+OK"], "its keys, and a new dump")
+        node.kill()
+
+    (node,) = cluster_with(dump, *CLUSTER_MODE, "--cluster-slots", "0-8191").nodes
+    node.start()
+    await_log(node, "Ready to accept connections")
+    check(ONE_SHARD not in node.log(), "no warning if the group claims the file's slots")
+
+
 def test_save():
     with shards.Shards(build.SERVER, [1, 1], standalone=True) as (first, second), \
             Connection(first[0].standalone) as client:
@@ -66,7 +88,7 @@ def test_save():
         write(first[0])
         expect(client.do("SAVE"), "+OK", "SAVE on a shard that has all slots")
         check(client.do("LASTSAVE") > 0, "LASTSAVE there")
-        with cluster_with(dump) as (node,):
+        with cluster_with(dump, *CLUSTER_MODE) as (node,):
             check(node.do("DBSIZE") == len(KEYS) and ONE_SHARD not in node.log(), "its file is complete")
         check("hamok-backup" in shards.do(second[0].standalone, "SAVE"), "SAVE on a shard without slots")
 
@@ -84,10 +106,9 @@ def test_save():
         with cluster_with(dump) as (node,):
             expect(node.do("DBSIZE"), first.do("DBSIZE"), "the keys of one shard")
             check(f"# dump.rdb {ONE_SHARD}, and lacks the keys of 8192 of the 16384 slots" in node.log(), node.log())
-        (node,) = cluster_with(dump, "--cluster-enabled", "yes", "--cluster-slots", "0-8191").nodes
-        node.start()
-        await_log(node, "Ready to accept connections")
-        check(ONE_SHARD not in node.log(), "no warning if the group claims the file's slots")
+        restore_in_cluster_mode(dump, first.do("DBSIZE"))
+        with cluster_with(back_up(first[0]) / "dump.rdb", *CLUSTER_MODE) as (node,):
+            expect(node.do("DBSIZE"), first.do("DBSIZE") + second.do("DBSIZE"), "a merged file starts in cluster mode")
         with redis_with(dump) as redis:
             check("only one shard" in redis.log(), "Redis logs it too")
         result = run(build.SERVER, "--convert-dump", dump, f"{scope.directory()}/out.rdb", "--for", "redis-7.0")

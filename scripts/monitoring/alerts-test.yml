@@ -706,3 +706,17 @@ tests:
           - exp_labels: {severity: "warning", instance: "a"}
             exp_annotations:
               summary: "At the present rate, the disk of a is full within four hours."
+
+  - name: "HamokHealthFinding: b has a note, and a finding with an alert of its own"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_health_findings{instance="a",code="maxmemory-reached",severity="no-writes"}', values: '1x9'}
+      - {series: 'hamok_health_findings{instance="b",code="config-differs",severity="note"}', values: '1x9'}
+      - {series: 'hamok_health_findings{instance="b",code="disk-low",severity="degraded"}', values: '1x9'}
+    alert_rule_test:
+      - {alertname: HamokHealthFinding, eval_time: 4m}
+      - alertname: HamokHealthFinding
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a", code: "maxmemory-reached"}
+            exp_annotations: {summary: "a reports maxmemory-reached. Run hamok status."}

@@ -93,6 +93,19 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A configuration edit on {{ $labels.instance }} waits for other nodes. See its server log."
+      - alert: HamokHealthFinding
+        # Without the codes that other rules cover, so that a new code alerts by default.
+        expr: >-
+          hamok_health_findings{severity!~"note|healthy|following",
+          code!~"bootstrapping|joining|loading|not-ready|catching-up|building-indexes|stopping|damaged|diverged|halted",
+          code!~"down|being-replaced|lagging|slows-writes|no-quorum|no-leader|no-candidate|no-commit|no-agreement",
+          code!~"disk-.*|disks-full|save-failed|fetch-failed|memory-low|memory-full|index-.*|certificate-.*|source-.*",
+          code!~"witness-incomplete|edit-skipped|removal-pending|migration-failed|rebalance-failed",
+          code!~"slots-.*|shard-(joining|refused|unreachable)|shards-.*|other-shard-.*"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.code }}. Run hamok status."
 
   - name: hamok-witnesses
     rules:

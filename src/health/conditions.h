@@ -29,7 +29,7 @@ CONDITION(FILES_DELETED, "files-deleted", OUT, DEGRADED, CRITICAL, "operate/disk
     .state = "disk stalled", .step = HEALTH_STEP_REPLACE)
 CONDITION(DISK_FULL, "disk-full", OUT, DEGRADED, WARNING, "operate/disks.md#disk-full",
     "{node} has a full disk", "free space on {node}, or enlarge its volume. Do not delete Raft log files",
-    .state = "disk full")
+    .state = "disk full", .votes = true)
 CONDITION(DISK_STALLED, "disk-stalled", OUT, DEGRADED, WARNING, "operate/disks.md#a-disk-that-does-not-respond",
     "{node} has a disk that does not respond", "check the volume of {node}",
     .state = "disk stalled", .step = HEALTH_STEP_REPLACE)
@@ -68,18 +68,21 @@ CONDITION(DOWN, "down", OUT, DEGRADED, WARNING, "operate/membership.md",
 CONDITION(WITNESS_HELD, "witness-held", OUT, DEGRADED, WARNING, "operate/membership.md",
     "the witness {node} stays a learner, because it would replace the last data node",
     "restart it with raft-role data", .state = "catching up", .step = HEALTH_STEP_REMOVE)
+CONDITION(BELOW_FLOOR, "upgrade-unfinished", OUT, DEGRADED, CRITICAL, "operate/upgrade.md",
+    "{node} cannot serve, because the cluster has not finished its upgrade to 0.24",
+    "start every member, or remove the lost ones", .state = "not ready", .votes = true)
 CONDITION(NOT_GAINING, "not-gaining", OUT, DEGRADED, WARNING, "operate/membership.md",
-    "{node} shows no progress in catching up", "{value}", .state = "not gaining")
+    "{node} shows no progress in catching up", "{value}", .state = "not gaining", .votes = true)
 CONDITION(CATCHING_UP, "catching-up", OUT, DEGRADED, STARTING, "operate/membership.md",
-    "{node} is catching up{value}", "wait, and restart no node meanwhile", .state = "catching up")
+    "{node} is catching up{value}", "wait, and restart no node meanwhile", .state = "catching up", .votes = true)
 CONDITION(LOADING, "loading", OUT, DEGRADED, STARTING, "",
     "{node} is {value}", "wait until {node} has finished", .state = "loading")
 CONDITION(EDITING, "applying-edits", OUT, DEGRADED, STARTING, "operate/configuration.md",
     "{node} is applying its edited configuration{value}",
-    "wait. After an error, remove its cause, or undo the edit and restart {node}", .state = "not ready")
+    "wait. After an error, remove its cause, or undo the edit and restart {node}", .state = "not ready", .votes = true)
 CONDITION(NOT_READY, "not-ready", OUT, DEGRADED, STARTING, "operate/monitoring.md",
     "{node} runs, but is not ready", "wait. If this lasts, check the disk of {node}, and its network to the others, "
-    "including port + 10000", .state = "not ready")
+    "including port + 10000", .state = "not ready", .votes = true)
 
 /* --- why the group does not serve; of several rows, the first applies --- */
 CONDITION(QUORUM_LOST, "quorum-lost", OUTAGE, STOPPED, CRITICAL,
@@ -97,11 +100,8 @@ CONDITION(NO_CANDIDATE, "no-candidate", OUTAGE, STOPPED, CRITICAL, "operate/memb
     "no leader is being elected, and {node} has raft-priority 0",
     "run CONFIG SET raft-priority 1 on {node}, or start a node that may lead")
 CONDITION(NO_QUORUM, "no-quorum", OUTAGE, STOPPED, CRITICAL, "operate/disaster-recovery.md#lost-quorum",
-    "there is no quorum, because {missing} down",
-    "start the missing nodes, or repair the network. Service resumes when a majority works")
-CONDITION(BELOW_FLOOR, "upgrade-unfinished", OUTAGE, STOPPED, CRITICAL, "operate/upgrade.md",
-    "{node} cannot serve, because the cluster has not finished its upgrade to 0.24",
-    "start every member, or remove the lost ones")
+    "there is no quorum, because {missing} down{value}",
+    "start the missing nodes, or repair the network or their disks. Service resumes when a majority works")
 CONDITION(ONLY_WITNESSES, "only-witnesses", OUTAGE, STOPPED, CRITICAL, "operate/witness.md",
     "only witnesses are reachable", "start a data node. Service resumes when it has caught up")
 CONDITION(WITNESS_LEADS, "witness-leads", OUTAGE, STOPPED, CRITICAL, "operate/witness.md",
@@ -114,8 +114,8 @@ CONDITION(NO_COMMIT, "no-commit", OUTAGE, STOPPED, CRITICAL, "operate/disks.md",
 
 /* --- writes or keys that are refused --- */
 CONDITION(DISKS_FULL, "disks-full", SERVING, NO_WRITES, CRITICAL, "operate/disks.md#disk-full",
-    "{node} refuses writes, because its disk is full",
-    "free space on {node}, or enlarge its volume. Do not delete Raft log files")
+    "the disk of every node that could lead is full",
+    "free space on the nodes, or enlarge their volumes. Do not delete Raft log files")
 CONDITION(SAVE_STOPS_WRITES, "save-stops-writes", SERVING, NO_WRITES, CRITICAL, "reference/storage.md#memory-only",
     "the last save of {node} has failed", "read its server log, remove the cause, and run BGSAVE")
 CONDITION(RESTORE_PAUSED, "restore-starting", SERVING, NO_WRITES, WARNING, "operate/backup-and-restore.md",
@@ -124,7 +124,7 @@ CONDITION(RESTORE_LOADING, "restore-loading", SERVING, STOPPED, STARTING, "opera
     "a restore is loading its file", "wait until hamok restore has ended")
 CONDITION(RESTORE_UNFINISHED, "restore-unfinished", SERVING, STOPPED, CRITICAL, "operate/backup-and-restore.md",
     "a restore has deleted the data, and has not finished",
-    "restore the safety backup in the directory hamok-restore for the earlier data",
+    "for the earlier data, name the safety backup in the directory hamok-restore",
     .purpose = "To finish it", .command = "hamok restore FILE")
 CONDITION(MEMORY_FULL, "memory-full", SERVING, NO_WRITES, CRITICAL, "operate/sizing.md#a-full-node",
     "the memory of {node} is full", "delete keys, or give {node} more memory",
@@ -144,7 +144,8 @@ CONDITION(SOURCE_LOADING, "source-loading", SERVING, STOPPED, STARTING, "start/m
 CONDITION(SOURCE_INCOMPLETE, "source-incomplete", SERVING, STOPPED, CRITICAL,
     "start/migrate-from-redis.md#if-following-stops",
     "a full sync from Redis at {value} has deleted the data, and has not finished",
-    "remove that cause, or accept an empty database: hamok cli REPLICAOF NO ONE FORCE, and then: hamok cut-over")
+    "remove that cause",
+    .purpose = "To accept an empty database before hamok cut-over", .command = "hamok cli REPLICAOF NO ONE FORCE")
 CONDITION(SOURCE_STOPPED, "source-stopped", SERVING, NO_WRITES, CRITICAL,
     "start/migrate-from-redis.md#if-following-stops",
     "the cluster is not in sync with Redis at {value}: replication has stopped",
@@ -157,7 +158,7 @@ CONDITION(CUT_OVER_STUCK, "cut-over-stuck", SERVING, NO_WRITES, CRITICAL, "start
 CONDITION(CUT_OVER, "cut-over", SERVING, NO_WRITES, WARNING, "start/migrate-from-redis.md",
     "a cut-over with Redis at {value} is in progress", "wait. If this lasts, read source_state in INFO replication")
 CONDITION(FOLLOWING, "following", SERVING, FOLLOWING, OK, "",
-    "the cluster follows Redis at {value}", "to take over its writes, run: hamok cut-over")
+    "the cluster follows Redis at {value}", "", .purpose = "To take over its writes", .command = "hamok cut-over")
 
 /* --- shards --- */
 CONDITION(SHARD_JOINING, "shard-joining", SERVING, STOPPED, STARTING, "operate/shards.md",
@@ -190,7 +191,7 @@ CONDITION(MIGRATION_FAILED, "migration-failed", SERVING, DEGRADED, WARNING, "ref
     "the last slot migration from the shard of {node} failed",
     "run CLUSTER GETSLOTMIGRATIONS for the reason. No data was lost")
 CONDITION(REBALANCE_FAILED, "rebalance-failed", SERVING, DEGRADED, WARNING, "operate/shards.md",
-    "the last rebalance or drain failed", "run CLUSTER REBALANCE STATUS for the reason")
+    "the last rebalance or drain failed", "run CLUSTER REBALANCE STATUS for the reason, and start it again")
 CONDITION(SHARDS_APART, "shards-apart", SERVING, DEGRADED, WARNING, "operate/shards.md",
     "the shards have separate users, functions and settings", "compare them, and run CLUSTER UNIFY to share them")
 CONDITION(SHARDS_BEHIND, "shards-behind", SERVING, DEGRADED, WARNING, "operate/shards.md",
@@ -256,7 +257,8 @@ CONDITION(REMOVAL_PENDING, "removal-pending", SERVING, DEGRADED, WARNING, "opera
     "a line was removed from only some of the nodes' files, and stays in force",
     "restore it, or remove it on all data nodes")
 CONDITION(EDIT_SKIPPED, "edit-skipped", SERVING, DEGRADED, WARNING, "operate/configuration.md",
-    "{node} has skipped an edit of its configuration", "read its server log. The cluster's value applies")
+    "{node} has skipped an edit of its configuration",
+    "read its server log, and make the file agree with the cluster, whose value applies")
 
 /* --- nothing is wrong --- */
 CONDITION(HEALTHY, "healthy", SERVING, HEALTHY, OK, "", "{value}", "")

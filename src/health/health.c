@@ -61,52 +61,52 @@ static uint32_t first_of(uint32_t nodes) {
 struct census {
     uint32_t out;     /* the nodes that do not work */
     uint32_t working; /* voters */
+    uint32_t able;    /* the voters that count for the quorum */
     bool has_quorum, serves;
     int tolerated; /* further failures, whichever nodes they hit */
 };
 
 /* Leaves each member the first of its reasons. A node without a leader is not ready because of
- * that, and one with a full disk still votes. */
+ * that. */
 static struct census take_census(struct health_facts *facts) {
-    struct census census = {0};
+    struct census census = {.able = facts->voters};
     if (facts->is_running && !facts->has_leader) facts->raised[HEALTH_NOT_READY] = 0;
     for (enum health_code code = 0; rows[code].kind == HEALTH_KIND_OUT; code++) {
         facts->raised[code] &= ~census.out;
         census.out |= facts->raised[code];
+        if (!rows[code].votes) census.able &= ~facts->raised[code];
     }
     census.working = facts->voters & ~census.out;
     int spare = count(census.working) - (count(facts->voters) / 2 + 1);
     int spare_data = count(census.working & ~facts->witnesses) - 1;
     census.tolerated = spare < spare_data ? spare : spare_data;
-    uint32_t unable =
-        census.out & ~(facts->raised[HEALTH_NOT_READY] | facts->raised[HEALTH_CATCHING_UP] |
-                       facts->raised[HEALTH_NOT_GAINING]);
-    if (facts->has_leader) unable &= ~facts->raised[HEALTH_DISK_FULL];
-    census.has_quorum = 2 * count(facts->voters & ~unable) > count(facts->voters);
-    census.serves = facts->is_running ? facts->has_leader && census.has_quorum &&
-                                            (facts->voters & ~facts->witnesses & ~unable) != 0
-                                      : census.tolerated >= 0;
+    census.has_quorum = 2 * count(census.able) > count(facts->voters);
+    bool can_serve =
+        facts->has_leader && census.has_quorum && (census.able & ~facts->witnesses) != 0;
+    census.serves = facts->is_running ? can_serve : census.tolerated >= 0;
     return census;
 }
 
 /* If only this node is missing, its own finding is the explanation. */
 static void raise_outage(struct health_facts *facts, struct census *census) {
-    uint32_t missing = facts->voters & census->out, lost = facts->raised[HEALTH_VOLUME_LOST];
+    uint32_t missing = facts->voters & ~census->able, lost = facts->raised[HEALTH_VOLUME_LOST];
     if (2 * count(facts->voters & ~lost) > count(facts->voters))
         facts->raised[HEALTH_QUORUM_LOST] = 0;
     if (!census->has_quorum && (missing & ~(1u << facts->self)) != 0)
         health_raise(facts, HEALTH_NO_QUORUM, 0, NULL);
-    if (census->has_quorum && !facts->has_leader && (census->working & ~facts->witnesses) == 0 &&
-        facts->raised[HEALTH_WITNESS_LEADS] == 0)
+    bool is_electing = census->has_quorum && !facts->has_leader;
+    if (is_electing && (census->able & ~facts->witnesses) == 0)
         health_raise(facts, HEALTH_ONLY_WITNESSES, 0, NULL);
-    if (census->has_quorum && !facts->has_leader) health_raise(facts, HEALTH_NO_LEADER, 0, NULL);
+    if (is_electing) health_raise(facts, HEALTH_NO_LEADER, 0, NULL);
     bool is_explained = false;
     for (enum health_code code = 0; code < HEALTH_CODE_COUNT; code++) {
         if (rows[code].kind != HEALTH_KIND_OUTAGE) continue;
         if (is_explained) facts->raised[code] = 0;
         is_explained |= facts->raised[code] != 0;
     }
-    census->serves &= !is_explained;
+    if (!is_explained) return;
+    census->serves = false;
+    facts->raised[HEALTH_NOT_READY] &= ~(1u << facts->self);
 }
 
 /* A witness keeps writes safe without keeping the cluster available. */
@@ -116,11 +116,9 @@ static void raise_reserves(struct health_facts *facts, const struct census *cens
     if (facts->witnesses != 0 && count(data) == 1)
         health_raise(facts, HEALTH_ONE_DATA_NODE, first_of(data),
                      has_second_copy ? ", although no write would be lost" : NULL);
-    if ((facts->voters & ~facts->witnesses & ~facts->raised[HEALTH_DISK_FULL] &
-         ~facts->raised[HEALTH_DOWN]) == 0 &&
-        facts->raised[HEALTH_DISKS_FULL] == 0 &&
-        (facts->raised[HEALTH_DISK_FULL] & ~facts->witnesses) != 0)
-        facts->raised[HEALTH_DISKS_FULL] = facts->raised[HEALTH_DISK_FULL] & ~facts->witnesses;
+    uint32_t present = facts->voters & ~facts->witnesses & ~facts->raised[HEALTH_DOWN];
+    if ((present & ~facts->raised[HEALTH_DISK_FULL]) == 0)
+        health_raise(facts, HEALTH_DISKS_FULL, 0, NULL);
 }
 
 static void raise_healthy(struct health_facts *facts, const struct census *census) {
@@ -175,7 +173,9 @@ static char *expand(const struct subject *subject, struct bytes rest, const char
         } else if (skip(&rest, BYTES("{value}"))) {
             buffer_append_format(&out, "%s", find_text(facts, value));
         } else if (skip(&rest, BYTES("{missing}"))) {
-            append_subject(&out, facts, facts->voters & subject->census->out);
+            append_subject(&out, facts,
+                           facts->voters &
+                               (~subject->census->able | facts->raised[HEALTH_DISK_FULL]));
         } else {
             buffer_append_byte(&out, rest.data[0]);
             rest = bytes_slice(rest, 1, SIZE_MAX);
@@ -210,9 +210,10 @@ static struct step change_members(const struct subject *subject, enum health_ste
         return (struct step){"If its data is lost",
                              is_witness ? "hamok add {node} --witness --replace {node}"
                                         : "hamok add {node} --replace {node}"};
-    return (struct step){"To replace the machine", is_witness
-                                                       ? "hamok add NEW --witness --replace {node}"
-                                                       : "hamok add NEW --replace {node}"};
+    return (struct step){subject->census->out & bit ? "To replace a lost machine"
+                                                    : "To replace it with a larger machine",
+                         is_witness ? "hamok add NEW --witness --replace {node}"
+                                    : "hamok add NEW --replace {node}"};
 }
 
 static struct step choose_step(const struct subject *subject) {

@@ -49,6 +49,7 @@ struct health_row {
     const char *manual;        /* below docs/, or empty */
     const char *text, *advice; /* without a capital or a final period */
     const char *state;         /* the member's word in `hamok status`, or NULL */
+    bool votes;                /* the member is out, but still counts for the quorum */
     enum health_step step;
     const char *purpose, *command; /* instead of a step; or NULL */
 };

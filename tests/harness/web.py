@@ -5,19 +5,27 @@ import json
 import re
 
 from harness import nodes
+from harness.admin import Admin
 from harness.checks import check
 from harness.waits import PATIENCE_SECONDS, poll
 
 Response = collections.namedtuple("Response", "status headers text")
 NO_RESPONSE = Response(0, {}, "")
+EXIT_STATUSES = {"note": 0, "healthy": 0, "following": 0, "degraded": 1, "at-risk": 1, "no-writes": 2, "some-keys": 2,
+                 "stopped": 2}
+
+
+def add_port(node):
+    """For the next start."""
+    node.http_port = nodes.free_port([])
+    node.command += ["--http-port", str(node.http_port)]
 
 
 def cluster(program, count, arguments=(), witnesses=0):
     """A nodes.Cluster whose nodes have an `http_port`."""
     result = nodes.Cluster(program, count, ["--bind", "127.0.0.1", *arguments], witnesses)
     for node in result.nodes:
-        node.http_port = nodes.free_port([])
-        node.command += ["--http-port", str(node.http_port)]
+        add_port(node)
     return result
 
 
@@ -52,16 +60,30 @@ def codes(node):
     return [finding["code"] for finding in findings(node)]
 
 
-def await_finding(node, code, severity=None, text=""):
-    """Returns the finding once status.json and the gauge both have it."""
+def await_finding(node, code, severity=None, text="", by_status=True, password=""):
+    """Returns the finding once status.json, the gauge and `hamok status` all have it with the same severity. The
+    program is `node.admin` if there is one. Turn `by_status` off if the other nodes know better than this one."""
+    admin = getattr(node, "admin", None) or Admin.of([node], **({"REDISCLI_AUTH": password} if password else {}))
+    seen = {}
+
+    def is_in_status(finding):
+        done = admin.run("status", "--json")
+        seen["status"] = json.loads(done.stdout)["findings"] if done.stdout else [{"error": done.stderr}]
+        worst = max(EXIT_STATUSES[each["severity"]] for each in seen["page"])
+        return done.returncode >= worst and any(
+            (each.get("code"), each.get("severity")) == (code, finding["severity"]) for each in seen["status"])
+
     def find():
-        for finding in findings(node):
+        seen["page"] = findings(node)
+        for finding in seen["page"]:
             if finding["code"] == code and severity in (None, finding["severity"]) and text in finding["text"]:
-                gauge = f'hamok_health_findings{{code="{code}",severity="{finding["severity"]}"}}'
-                return metrics(node).get(gauge, 0) >= 1 and finding
+                seen["gauge"] = metrics(node).get(
+                    f'hamok_health_findings{{code="{code}",severity="{finding["severity"]}"}}')
+                return seen["gauge"] and (not by_status or is_in_status(finding)) and finding
         return None
+
     found = poll(find)
-    check(found, f"the finding {code} {severity or ''} {text} is among {found or findings(node)}")
+    check(found, f"all show the finding {code} {severity or ''} {text}: {seen}")
     return found
 
 

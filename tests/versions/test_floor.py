@@ -9,7 +9,7 @@ import threading
 
 import pytest
 
-from harness import all_types, build, nodes, scope, shards
+from harness import all_types, build, nodes, scope, shards, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.replicas import await_log
@@ -179,6 +179,7 @@ def test_one_member_is_upgraded_too_early(level):
         all_types.check_agreement(members)
 
 
+@pytest.mark.http
 def test_upgrade_to_the_last_release_is_unfinished():
     """Its leader keeps the old level while a member is down, although all running nodes support the floor."""
     cause = f"has not finished its upgrade to 0.{FLOOR}"
@@ -196,8 +197,10 @@ def test_upgrade_to_the_last_release_is_unfinished():
         new = next(node for node in running if node is not leader)
         new.kill()
         new.command += ["--raft-priority", "0", "--raft-unsealed-timeout", "100"]
+        web.add_port(new)
         start_this_build([new])
         await_log(new, cause)
+        web.await_finding(new, "upgrade-unfinished", "at-risk")
         check(cause in new.do("RAFT", "STATUS"), "RAFT STATUS names the cause")
         await_fact(lambda: cause in new.do("GET", "key"), "so does a command's error")
         joining = nodes.Node(build.SERVER, nodes.free_port([]), scope.directory() + "/new",

@@ -131,7 +131,10 @@ static void observe_disk(struct look *look) {
     own(look, HEALTH_DISK_LOW,
         volumes.data.free_bytes < volumes.data.size_bytes / DISK_LOW_DIVISOR);
     own(look, HEALTH_FILES_DELETED, replica_files_are_deleted(look->replica));
-    own(look, HEALTH_DISKS_FULL, server->write_refusal != NULL);
+    /* A follower refuses writes for its own disk too, which leaves clients the other nodes. */
+    group(look, HEALTH_DISKS_FULL,
+          server->write_refusal != NULL &&
+              (status_is_leader(server) || !replica_disk_is_full(look->replica)));
     own(look, HEALTH_SAVE_STOPS_WRITES, saver_stops_writes(server));
     const struct saver_figures *figures = saver_figures(server->saver);
     enum error error = figures->last_error ?: figures->last_save_error;
@@ -259,7 +262,9 @@ static void observe_group(struct look *look) {
     health_raise(&look->facts, HEALTH_QUORUM_LOST, 0, /* if the volumes of a majority are lost */
                  look->audience == HEALTH_FOR_OPERATOR ? server->directory : "DIR");
     group(look, HEALTH_NO_CANDIDATE, outage_is_due_to_priority(server));
-    group(look, HEALTH_BELOW_FLOOR, replica_leader_is_below_floor(look->replica));
+    own(look, HEALTH_BELOW_FLOOR, replica_leader_is_below_floor(look->replica));
+    if (replica_outage(look->replica) == OUTAGE_DISKS)
+        health_raise(&look->facts, HEALTH_NO_QUORUM, 0, ", or without a working disk");
     group(look, HEALTH_NO_COMMIT, replica_outage(look->replica) == OUTAGE_NO_COMMIT);
     group(look, HEALTH_MIN_REPLICAS, min_replicas_refuses_writes(server));
     own(look, HEALTH_OLD_CLUSTER,

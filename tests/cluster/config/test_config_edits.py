@@ -532,7 +532,7 @@ def test_removal_needs_all_data_members():
             await_pending(first, what, second, third)
             await_pending(third, what, second, third)
             check(f"To apply it now, run {command}\n" in log(first), f"the command for {what}")
-        web.await_finding(second, "removal-pending", "degraded")
+        web.await_finding(second, "removal-pending", "degraded", password="p")
         named = web.status(second)["health"]["removal"]
         check(address(second) in named and address(third) in named and address(first) not in named, named)
         edit(second, 'requirepass ""')
@@ -876,6 +876,6 @@ def test_skipped_and_pending_edits_are_reported():
             edit(node, "requirepass p")
         run_all(first, "CONFIG SET requirepass q")
         edit(first)
-        web.await_finding(first, "edit-skipped", "degraded")
+        web.await_finding(first, "edit-skipped", "degraded", password="q")
         restart(first)
         await_counts(first, 0, 0)

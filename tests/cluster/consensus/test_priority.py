@@ -36,7 +36,7 @@ def test_no_candidate(leader_returns):
             cluster[0].start()
 
         for node in survivors:
-            web.await_finding(node, "no-candidate", "stopped")
+            web.await_finding(node, "no-candidate", "stopped", by_status=False)
             health = web.status(node)["health"]
             check(health["level"] == "critical" and REMEDY in health["advice"], f"the status page: {health}")
             await_fact(lambda node=node: f"{TROUBLE}: run {REMEDY}" in ask(node, "RAFT STATUS"), "RAFT STATUS")

@@ -243,10 +243,11 @@ def test_unwritable_feature_level():
                 operator.send("RAFT", "SNAPSHOT")
                 web.await_finding(witness, "fetch-failed", "degraded")
             expect([path for node in members for path in pathlib.Path(node.directory).glob("*.rdb")], [], "snapshots")
-        web.await_finding(witness, "healthy")
+        web.await_finding(witness, "healthy", by_status=False)
         for node in (leader, follower):
             await_fact(lambda node=node: ask(node, "SAVE") == "+OK", "snapshots are written again")
             expect(status_row(node, "trouble"), "", "the trouble in RAFT STATUS")
+        for node in (leader, follower):
             web.await_finding(node, "healthy")
 
 
@@ -260,6 +261,7 @@ def test_diverged_data_nodes():
             client.send("RAFT", "VERIFY")
             await_fact(lambda: info(witness)["raft_witness_disagreement_index"] != "0", "the witness hears the digests")
         web.await_finding(witness, "no-agreement", "stopped")
+        web.await_finding(leader, "diverged", "stopped")
         check("digests differ" in status_row(witness, "trouble"), "RAFT STATUS gives the reason")
         check(web.metrics(witness)["hamok_witness_disagreement_index"] > 0, "the disagreement is a metric")
 

@@ -259,6 +259,7 @@ def test_what_operators_see():
             check(isinstance(client.do(*push), int), "nothing is refused before the warning")
         check(isinstance(client.do(*push), int), "nor right after it")
         await_fact(lambda: shows(1, 0, "warning"), "the warning")
+        web.await_finding(node, "memory-low", "degraded")
         exhaust(client, "queue")
         expect(client.do(*push), "-OOM command not allowed when the memory of node 1 (48 MB) is full: delete keys, "
                "or give that node more memory.", "the error")

@@ -83,6 +83,7 @@ def probes_after_failures(members):
     leader.kill()
     for node in survivors:
         await_summary(node, f"Serving, but one more failure stops it: {web.name(leader)} is down.")
+        web.await_finding(node, "down", "at-risk")
         await_status(node, "/readyz", 200)
         await_fact(lambda node=node: web.metrics(node)[
             f'hamok_peer_up{{peer="{leader_id}",address="127.0.0.1:{leader.address[1]}"}}'] == 0, "hamok_peer_up")
@@ -95,6 +96,7 @@ def probes_after_failures(members):
     lost = " and ".join(f"127.0.0.1:{member['port']}" for member in web.status(last)["members"]
                         if member["port"] != last.address[1])
     await_summary(last, f"Not serving: there is no quorum, because {lost} are down.")
+    web.await_finding(last, "no-quorum", "stopped")
     await_status(last, "/readyz", 503)
     await_status(last, "/leader", 503)
     expect(web.get(last, "/livez").status, 200, "/livez without a quorum")

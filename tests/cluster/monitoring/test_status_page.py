@@ -125,6 +125,7 @@ def test_loading(page):
         expect([web.get(node, path).status for path in ("/livez", "/readyz")], [200, 503], "probes while loading")
         page.browser.open(node)
         page.await_text("#health", r"Starting.*loading its data.*[1-9]\d* % ")
+        web.await_finding(node, "loading", "stopped")
         page.check_views("loading")
         slow.unlink()
         page.await_text("#health", "Healthy.*single node")
@@ -148,7 +149,7 @@ def test_stalled_disks(page):
         other.kill()
         page.browser.open(leader)
         page.await_text("#health", "Critical.*no quorum")
-        page.await_text("#advice", "Restart the unreachable nodes.*check the failed volumes")
+        page.await_text("#advice", "Start the missing nodes.*or their disks")
         page.check_views("stalled-quorum")
     check_console(page.browser)
 
@@ -175,6 +176,7 @@ def test_catching_up(page):
             page.browser.open(node)
             page.await_text("#health", f"{summary}.*restart no node meanwhile.*{progress}")
             page.check_views(f"catch-up-{name}")
+        web.await_finding(leader, "being-replaced", "at-risk")
         new.link.rate = 1e9
         page.await_text("#health", "Healthy")
         expect(page.browser.text("#catch-ups"), "", "the progress is gone")

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from harness import build, nodes, scope
+from harness import build, nodes, scope, web
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.process import suspend
@@ -206,9 +206,10 @@ def test_halted_nodes_take_a_snapshot():
                 expect(info(node, "raft_last_skipped_index"), "0", "no decision")
 
 
+@pytest.mark.http
 def test_operator_forces_a_skip():
     """The only node that applied the transaction is unreachable, and returns later."""
-    with nodes.Cluster(build.SERVER, 3, DEBUG) as cluster:
+    with web.cluster(build.SERVER, 3, DEBUG) as cluster:
         absent = cluster[2]
         restart_without_debug(cluster, absent)
         lead(absent)
@@ -227,6 +228,7 @@ def test_operator_forces_a_skip():
             check("halted" in ask(node, "RAFT", "SNAPSHOT"), "no snapshot")
             expect((ask(node, "PING"), info(node, "raft_state")), ("+PONG", "halted"), "it is up")
             expect(info(node, "raft_halt_command"), "exec", "INFO names the command")
+            web.await_finding(node, "halted", "stopped")
             for words, error in ((["SKIP", 0], "not a positive"), (["SKIP", "x"], "not a positive"),
                                  (["SKIP", index, "NOW"], "syntax error"),
                                  (["SKIP", int(index) + 1, "FORCE"], "not halted at that index"),

@@ -65,7 +65,7 @@ def test_figures_and_failures():
 
         follower.kill()
         await_shard(b[0], first, condition="degraded", voters_up=2)
-        web.await_finding(b[0], "other-shard-degraded", "degraded")
+        web.await_finding(b[0], "other-shard-degraded", "degraded", by_status=False)
         b[0].kill()
         leader = a.leader()
         await_shard(leader, second, condition="unreachable", figures="stale", keys=1)

@@ -75,7 +75,7 @@ function commandOf({ command, command_purpose }) {
 }
 
 function renderFinding(finding) {
-  return html("li", {}, html("b", {}, `${finding.text}. `), ...adviceOf(finding), " ", ...commandOf(finding));
+  return html("p", {}, html("b", {}, `${finding.text}. `), ...adviceOf(finding), " ", ...commandOf(finding));
 }
 
 function renderHealth(health, label = LEVELS[health.level]) {

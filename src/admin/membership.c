@@ -2,9 +2,6 @@
  * dead machine must not prevent the replacement of the first. */
 #include "src/admin/membership.h"
 
-#include <time.h>
-#include <unistd.h>
-
 #include "base/memory.h"
 #include "src/admin/client/request.h"
 #include "src/admin/core/text.h"
@@ -13,7 +10,7 @@
 #include "src/admin/survey.h"
 #include "src/admin/terminal.h"
 
-enum { PAUSE_US = 250 * 1000, RETRY_SECONDS = 30 };
+enum { RETRY_MS = 30 * 1000 };
 
 static void look(struct membership *cluster) {
     struct target *target = &cluster->target;
@@ -53,10 +50,11 @@ void membership_open(struct membership *cluster, const struct invocation *invoca
     }
 }
 
-void membership_refresh(struct membership *cluster) {
-    usleep(PAUSE_US);
+bool membership_refresh(struct membership *cluster, int64_t deadline_ms) {
+    if (!request_pause(deadline_ms)) return false;
     view_clear(&cluster->view);
     look(cluster);
+    return true;
 }
 
 struct address membership_resolve(const struct membership *cluster, const char *text) {
@@ -66,20 +64,23 @@ struct address membership_resolve(const struct membership *cluster, const char *
     return address;
 }
 
-/* After a change of the leader, a node is not ready for a moment. */
+/* After a change of the leader, a node is not ready for a moment. Release 0.24 could store the list
+ * only by erasing the edits of its file. */
 static bool can_store(const struct node *node) {
-    return node->answer != NULL && node->is_voter && node->state <= NODE_NOT_READY;
+    return node->answer != NULL && node->is_voter && node->state <= NODE_NOT_READY &&
+           rewrite_is_supported(node) && answer_field(node->answer, "config_file").size > 0 &&
+           !rewrite_is_overridden(node, "cluster") && !rewrite_is_overridden(node, "join");
 }
 
 /* A view of the nodes that get the list. It is valid until the next call. */
-static struct view storing_nodes(const struct view *view, const struct node *except) {
+static struct view storing_nodes(const struct view *view) {
     static struct view part;
     struct node *nodes = memory_resize(part.nodes, view->node_count * sizeof(*nodes));
     part = *view;
     part.nodes = nodes;
     part.node_count = 0;
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
-        if (node != except && can_store(node)) nodes[part.node_count++] = *node;
+        if (can_store(node)) nodes[part.node_count++] = *node;
     return part;
 }
 
@@ -89,13 +90,27 @@ const char *membership_setting(const struct membership *cluster, const struct no
     return value == NULL ? "" : value;
 }
 
-void membership_check_files(const struct membership *cluster, const struct node *except) {
-    struct view part = storing_nodes(&cluster->view, except);
-    const struct node *node = part.node_count == 0 ? NULL : view_data_node(&part);
-    if (node == NULL || rewrite_check(&cluster->target, &part, NULL) != NULL) return;
-    /* This changes nothing, but needs the permissions of the last step. */
-    const char *list = membership_setting(cluster, node, "cluster");
-    if (list[0] != '\0') request(&cluster->target, node, WORDS("CONFIG", "SET", "cluster", list));
+const char *membership_list(const struct view *view, const struct address *added,
+                            const struct node *removed) {
+    struct buffer text = {0};
+    members_list(view, added, removed, &text);
+    const char *list = formatted("%s", text.data);
+    buffer_clear(&text);
+    return list;
+}
+
+/* A `cluster` line that was edited by hand may be overwritten if it has the present or the new
+ * members. */
+void membership_check_files(const struct membership *cluster, const struct address *added,
+                            const struct node *removed) {
+    const struct target *target = &cluster->target;
+    const struct view *view = &cluster->view;
+    const char *const *present = WORDS(formatted("cluster=%s", membership_list(view, NULL, NULL)));
+    const char *const *next = WORDS(formatted("cluster=%s", membership_list(view, added, removed)));
+    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
+        if (node != removed && can_store(node))
+            rewrite_check_node(target, node,
+                               rewrite_ask(target, node, next)->edit[0] == '\0' ? next : present);
 }
 
 void membership_check_removal(const struct membership *cluster, const struct node *node) {
@@ -106,20 +121,18 @@ void membership_check_removal(const struct membership *cluster, const struct nod
 }
 
 /* The error is NULL if the cluster does not serve. */
-static void retry(struct membership *cluster, time_t began, const char *error) {
-    bool is_late = time(NULL) - began > RETRY_SECONDS;
-    if (is_late && error == NULL) survey_fail(&cluster->view);
-    if (is_late || (error != NULL && strstr(error, "NOPERM ") != NULL))
-        fail(is_late ? "remove the cause, which hamok status may show, and repeat the command"
-                     : failure_advice(FAILURE_PERMISSION),
-             "%s", error);
-    membership_refresh(cluster);
+static void retry(struct membership *cluster, int64_t deadline_ms, const char *error) {
+    if (error != NULL && strstr(error, "NOPERM ") != NULL)
+        fail(failure_advice(FAILURE_PERMISSION), "%s", error);
+    if (membership_refresh(cluster, deadline_ms)) return;
+    if (error == NULL) survey_fail(&cluster->view);
+    fail("remove the cause, which hamok status may show, and repeat the command", "%s", error);
 }
 
 void membership_remove(struct membership *cluster, const struct address *address) {
     progress("Removing %s", address_text(address).text);
     int64_t id = members_find(&cluster->view, address)->id;
-    for (time_t began = time(NULL);;) {
+    for (int64_t deadline_ms = connection_now_ms() + RETRY_MS;;) {
         const struct node *contact = find_contact(&cluster->view), *node = NULL;
         for (size_t i = 0; i < cluster->view.node_count; i++) {
             const struct node *each = &cluster->view.nodes[i];
@@ -131,7 +144,8 @@ void membership_remove(struct membership *cluster, const struct address *address
             error = request_try(&cluster->target, contact,
                                 WORDS("RAFT", "REMOVE", formatted("%lld", (long long)id)))
                         .error;
-        retry(cluster, began, error == NULL ? NULL : formatted("RAFT REMOVE failed: %s", error));
+        retry(cluster, deadline_ms,
+              error == NULL ? NULL : formatted("RAFT REMOVE failed: %s", error));
     }
 }
 
@@ -140,9 +154,7 @@ void membership_remove(struct membership *cluster, const struct address *address
 static const char *set_list(const struct membership *cluster, const char *list, const char **left) {
     const struct view *view = &cluster->view;
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
-        bool is_set = can_store(node) && answer_field(node->answer, "config_file").size > 0 &&
-                      !rewrite_is_overridden(node, "cluster") &&
-                      !rewrite_is_overridden(node, "join");
+        bool is_set = can_store(node);
         const char *error =
             is_set
                 ? request_try(&cluster->target, node, WORDS("CONFIG", "SET", "cluster", list)).error
@@ -158,32 +170,31 @@ static const char *set_list(const struct membership *cluster, const char *list, 
 void membership_store(struct membership *cluster) {
     const struct view *view = &cluster->view;
     const char *list, *left, *error;
-    for (time_t began = time(NULL);; retry(cluster, began, error)) {
-        struct buffer text = {0};
-        members_list(view, NULL, &text);
-        list = formatted("%s", text.data);
-        buffer_clear(&text);
+    for (int64_t deadline_ms = connection_now_ms() + RETRY_MS;;
+         retry(cluster, deadline_ms, error)) {
+        list = membership_list(view, NULL, NULL);
         left = "";
         error = NULL;
         if (find_contact(view) != NULL && (error = set_list(cluster, list, &left)) == NULL) break;
     }
-    struct view part = storing_nodes(view, NULL);
-    rewrite_all(&cluster->target, &part, NULL);
+    struct view part = storing_nodes(view);
+    rewrite_all(&cluster->target, &part, NULL, WORDS("cluster"));
     for (size_t i = 0; i < view->node_count && cluster->target.setup != NULL; i++)
         if (view->nodes[i].is_voter)
             setup_set_line(cluster->target.setup, view->nodes[i].address.host, "cluster", list);
     if (left[0] != '\0')
         progress(
-            "The list is not stored on%s (down, not accessible, or configured by arguments). "
+            "The list is not stored on%s (down, not accessible, not upgraded, or configured by "
+            "arguments). "
             "It matters once a data directory is lost. Run hamok add for such a member when it "
-            "is back, or give it the directive: cluster %s",
+            "is ready, or give it the directive: cluster %s",
             left, list);
     int voters = members_count_voters(view, NULL);
     progress("The voters are: %s", list);
     if (voters % 2 == 0)
-        progress("Warning: %d voters are no safer than %d. Next: hamok add HOST, "
-                 "which may be a --witness",
-                 voters, voters - 1);
+        progress(
+            "Warning: %d voters are no safer than %d. Next, add a data node or a --witness: %s",
+            voters, voters - 1, HAMOK("add", "HOST"));
 }
 
 void membership_retire(const struct membership *cluster, const struct address *address) {

@@ -11,11 +11,17 @@ struct membership {
 
 /* Surveys the cluster, and ends the program unless its members can change. */
 void membership_open(struct membership *cluster, const struct invocation *invocation);
-/* Pauses, and surveys again. Pointers into the old view become invalid. */
-void membership_refresh(struct membership *cluster);
+/* Surveys again after request_pause(), unless that fails. Pointers into the old view become
+ * invalid. */
+bool membership_refresh(struct membership *cluster, int64_t deadline_ms);
 struct address membership_resolve(const struct membership *cluster, const char *text);
-/* Ends the program unless the working voters, apart from `except`, can store a new list. */
-void membership_check_files(const struct membership *cluster, const struct node *except);
+/* Ends the program unless the working voters can store the list of members with `added` and without
+ * `removed`. Each may be NULL. */
+void membership_check_files(const struct membership *cluster, const struct address *added,
+                            const struct node *removed);
+/* members_list(), valid until the program ends. */
+const char *membership_list(const struct view *view, const struct address *added,
+                            const struct node *removed);
 /* Empty if the node does not show it. */
 const char *membership_setting(const struct membership *cluster, const struct node *node,
                                const char *name);

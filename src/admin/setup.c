@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "base/config/config_edit.h"
-#include "src/admin/core/directives.h"
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"
 #include "src/admin/secrets.h"
@@ -186,12 +185,34 @@ static void set_line(const char *path, const char *name, const char *value) {
     store(path, &text);
 }
 
-void setup_set(const char *setup, const char *name, const char *value) {
+void setup_set(const char *setup, const char *name, const char *value, bool skips_witnesses) {
     set_line(common_path(setup), name, value);
     struct address machines[URL_HOSTS_MAX];
     for (size_t i = setup_list_machines(setup, machines); i-- > 0;)
-        if (!directive_rule(name)->skips_witnesses || !setup_is_witness(setup, machines[i].host))
+        if (!skips_witnesses || !setup_is_witness(setup, machines[i].host))
             set_line(copy_path(setup, machines[i].host), name, value);
+}
+
+static void drop_lines(const char *path, const char *name) {
+    if (lookup(path, name) == NULL) return;
+    struct buffer text = {0};
+    config_drop(read_text(path), name, &text);
+    store(path, &text);
+}
+
+void setup_unset(const char *setup, const char *name) {
+    drop_lines(common_path(setup), name);
+    struct address machines[URL_HOSTS_MAX];
+    for (size_t i = setup_list_machines(setup, machines); i-- > 0;)
+        drop_lines(copy_path(setup, machines[i].host), name);
+}
+
+struct bytes setup_read_lines(const char *setup, const char *host) {
+    return read_text(copy_path(setup, host));
+}
+
+void setup_write_copy(const char *setup, const char *host, struct bytes text) {
+    file_replace(copy_path(setup, host), text);
 }
 
 /* Returns whether the file has a line for the user. */

@@ -19,7 +19,12 @@ void setup_find_outdated(const char *setup, struct view *view);
 /* Ends the program unless it can write the set-up, and understands its files. It may be NULL. */
 void setup_check_writable(const char *setup);
 /* Sets a directive in common.conf, and in the hamok.conf of each machine that it concerns. */
-void setup_set(const char *setup, const char *name, const char *value);
+void setup_set(const char *setup, const char *name, const char *value, bool skips_witnesses);
+/* Removes it from all of these files. */
+void setup_unset(const char *setup, const char *name);
+/* A machine's hamok.conf as a text for config_edit.h, and its replacement. */
+struct bytes setup_read_lines(const char *setup, const char *host);
+void setup_write_copy(const char *setup, const char *host, struct bytes text);
 /* Replaces the user's passwords in common.conf and in the files of each data node. Returns NULL, or
  * a file that should have a line for the user, but has none. */
 const char *setup_set_password(const char *setup, const char *user, const char *password) MUST_USE;

@@ -19,9 +19,8 @@
 #include "src/server/config/daemon.h"
 #include "src/server/config/secret_files.h"
 #include "src/server/config/stdin_watch.h"
-#include "src/server/control/cluster_directives.h"
 #include "src/server/control/control.h"
-#include "src/server/control/witness.h"
+#include "src/server/control/directive_check.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/export/check_dump.h"
 #include "src/server/export/convert_dump.h"
@@ -167,42 +166,6 @@ static bool open_log(struct server *server, struct buffer *error) {
     return false;
 }
 
-static bool check_port(const struct config *config, struct buffer *error) {
-    bool several =
-        CONFIG_STRING(config, CLUSTER)[0] != '\0' || CONFIG_STRING(config, JOIN)[0] != '\0';
-    if (!several || config_own_port(config) <= IDENTITY_PORT_MAX) return true;
-    buffer_append_format(error,
-                         "port %lld is too high for a cluster: the peer port is port + 10000, so "
-                         "choose a port from 1 to 55535",
-                         (long long)config_own_port(config));
-    return false;
-}
-
-/* A follower has to miss more than one heartbeat before it stands for election. */
-static bool check_timing(const struct config *config, struct buffer *error) {
-    int64_t heartbeat_ms = CONFIG_NUMBER(config, RAFT_HEARTBEAT_INTERVAL);
-    int64_t election_ms = CONFIG_NUMBER(config, RAFT_ELECTION_TIMEOUT);
-    if (election_ms >= 2 * heartbeat_ms) return true;
-    buffer_append_format(
-        error,
-        "raft-election-timeout %lld is too short for raft-heartbeat-interval %lld: it must be at "
-        "least twice the interval (the default is eight times)",
-        (long long)election_ms, (long long)heartbeat_ms);
-    return false;
-}
-
-/* A shorter limit would take an ordinary sync for a failure. */
-static bool check_disk_timeout(const struct config *config, struct buffer *error) {
-    enum { MIN_MS = 500 };
-    int64_t timeout_ms = CONFIG_NUMBER(config, RAFT_DISK_TIMEOUT);
-    if (timeout_ms == 0 || timeout_ms >= MIN_MS) return true;
-    buffer_append_format(error,
-                         "raft-disk-timeout %lld is too short: set it to at least %d "
-                         "milliseconds, or to 0 for the default",
-                         (long long)timeout_ms, MIN_MS);
-    return false;
-}
-
 /* What would be refused if it said anything but what is so, says just that. */
 static bool is_without_effect(const struct config *config, enum config_id id) {
     bool is_so = (config_rows[id].flags & CONFIG_REFUSED) != 0;
@@ -328,10 +291,9 @@ static bool load_config(struct server *server, int count, char **arguments, stru
     user_validator_destroy(&validator);
     config_hide_secrets(count, arguments);
     config_apply_role(config);
-    bool is_valid = is_loaded && memory_only_check_config(config, error) &&
-                    check_port(config, error) && check_timing(config, error) &&
-                    check_disk_timeout(config, error) && witness_check_config(config, error) &&
-                    cluster_directives_check(config, error);
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
+        config->values[id].stored_hash = config_hash(config, id);
+    bool is_valid = is_loaded && directive_check(config, error);
     is_valid = is_valid && stdin_watch_check(config, !server->only_checks, error);
     server->has_wrong_directive = !is_valid && !config->lacks_file;
     return is_valid;

@@ -23,6 +23,7 @@
 #include "src/server/config/log_arguments.h"
 #include "src/server/config/stdin_watch.h"
 #include "src/server/control/control.h"
+#include "src/server/control/directive_check.h"
 #include "src/server/control/secret_reload.h"
 #include "src/server/control/startup_driver.h"
 #include "src/server/control/stop.h"
@@ -64,7 +65,6 @@
 #include "src/server/sentinel/sentinel.h"
 #include "src/server/shards/member_list.h"
 #include "src/server/shards/shard_view.h"
-#include "src/server/startup_check.h"
 #include "src/server/startup_identity.h"
 #include "src/server/state/entry_room.h"
 #include "src/server/state/memory_release.h"
@@ -204,7 +204,8 @@ static struct replica_config describe_replica(struct server *server) {
 static bool open_cluster(struct server *server, struct buffer *error) {
     cluster_log_unused_directives(server);
     if (cluster_is_wanted(server))
-        return startup_check_ports(&server->config, config_own_port(&server->config) != 0, error) &&
+        return directive_check_ports(&server->config, config_own_port(&server->config) != 0,
+                                     error) &&
                cluster_open(server, error);
     if (identity_is_founded(&server->identity)) return true;
     buffer_append_format(error,
@@ -282,7 +283,7 @@ static bool open_configured_parts(struct server *server, struct buffer *error) {
     server->registry = command_registry_create();
     registry_fill(server->registry);
     server->has_wrong_directive = !registry_rename(server->registry, &server->config, error) ||
-                                  !startup_check_ports(&server->config, false, error);
+                                  !directive_check_ports(&server->config, false, error);
     if (server->has_wrong_directive) return false;
     registry_warn_of_renamings(server->registry, &server->log);
     if (!startup_driver_open(server, error)) return false;

@@ -99,6 +99,22 @@ static void check_values(const struct config *config) {
     buffer_clear(&error);
 }
 
+/* A start can read what CONFIG STORE and CONFIG EXPORT write. */
+static void check_items(const struct config *config) {
+    struct config_items items = {0};
+    struct config copy;
+    struct buffer text = {0};
+    config_init(&copy);
+    memset(items.has_row, true, sizeof(items.has_row));
+    config_rewrite_items(config, &items, &copy, BYTES(""), &text);
+    CHECK(read_lines(&copy, buffer_bytes(&text)));
+    text.size = 0;
+    config_export(config, &text);
+    CHECK(read_lines(&copy, buffer_bytes(&text)));
+    config_clear(&copy);
+    buffer_clear(&text);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct bytes text;
     struct config config, again;
@@ -113,6 +129,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     config_init(&config);
     if (is_text && read_lines(&config, text)) {
         check_values(&config);
+        check_items(&config);
         config_rewrite(&config, NULL, text, &written);
         config_init(&again);
         CHECK(read_lines(&again, buffer_bytes(&written)));

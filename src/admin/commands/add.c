@@ -1,12 +1,11 @@
 /* add.c: `hamok add`. A new node asks to join by itself. RAFT ADD only waits for it, finds the
  * cause if it does not come, and opens the peer port of a single node. */
-#include <time.h>
-
 #include "src/admin/client/request.h"
 #include "src/admin/commands.h"
 #include "src/admin/core/text.h"
 #include "src/admin/core/verdict.h"
 #include "src/admin/machine.h"
+#include "src/admin/node_settings.h"
 #include "src/admin/setup.h"
 #include "src/admin/terminal.h"
 
@@ -29,7 +28,7 @@ static bool choose_witness(const struct node *node, bool has_flag) {
     if (node == NULL && !has_folder) return has_flag;
     bool is_witness = node != NULL ? node->is_witness : setup_is_witness(setup, add.address.host);
     if (has_flag && !is_witness)
-        fail(formatted("omit --witness, or first run: hamok remove %s", add.name),
+        fail(formatted("omit --witness, or first run: %s", HAMOK("remove", add.name)),
              "%s is set up as a data node", add.name);
     return is_witness;
 }
@@ -54,10 +53,11 @@ static void prepare(const struct invocation *invocation) {
     const struct node *node = members_find(view, &add.address);
     enum add_step step = members_add_step(view, &add.address, add.replaces_itself);
     if (step == ADD_AWAIT_VOTER && node->is_voter && members_is_lost(node))
-        fail(formatted("start it, or if its data is lost, run: hamok add %s --replace %s",
-                       node->name, node->name),
+        fail(formatted("start it, or if its data is lost, run: %s",
+                       HAMOK("add", node->name, "--replace", node->name)),
              "%s is a member already, but does not work", node->name);
-    membership_check_files(&add.cluster, add.replaces_other ? members_find(view, &add.old) : NULL);
+    membership_check_files(&add.cluster, &add.address,
+                           add.replaces_other ? members_find(view, &add.old) : NULL);
     bool is_witness = choose_witness(node, invocation_option(invocation, "--witness") != NULL);
     if (add.old_name != NULL)
         check_old(node, is_witness, invocation_option(invocation, "--yes") != NULL);
@@ -119,24 +119,23 @@ static const char *advance(void) {
     case ADD_FINISH:
         break;
     }
-    return machine_copy_settings(&add.cluster, node) ? NULL : "the settings of the data nodes";
+    return node_settings_copy(&add.cluster, node) ? NULL : "the settings of the data nodes";
 }
 
 static void await_voter(void) {
     const char *waiting, *shown = "";
-    for (time_t changed = time(NULL); (waiting = advance()) != NULL;) {
+    for (int64_t changed_ms = connection_now_ms(); (waiting = advance()) != NULL;) {
         if (strcmp(waiting, shown) != 0) {
             progress("Waiting for %s", waiting);
             shown = waiting;
-            if (strstr(waiting, "%)") != NULL) changed = time(NULL);
+            if (strstr(waiting, "%)") != NULL) changed_ms = connection_now_ms();
         }
-        if (time(NULL) - changed >= add.timeout_seconds)
+        if (!membership_refresh(&add.cluster, changed_ms + add.timeout_seconds * 1000))
             fail(formatted("start the node, or check its server log and the firewall, and repeat "
                            "the command%s%s",
-                           add.replaces_itself ? "" : ". To give up, run: hamok remove ",
-                           add.replaces_itself ? "" : add.name),
+                           add.replaces_itself ? "" : ". To give up, run: ",
+                           add.replaces_itself ? "" : HAMOK("remove", add.name)),
                  "timed out waiting for %s", waiting);
-        membership_refresh(&add.cluster);
     }
 }
 
@@ -145,7 +144,8 @@ static int run(const struct invocation *invocation) {
     const char *timeout = invocation_option(invocation, "--timeout");
     add.timeout_seconds =
         timeout == NULL ? DEFAULT_TIMEOUT_SECONDS : text_number(bytes_of_text(timeout));
-    if (add.timeout_seconds < 0) misuse("write it like: --timeout 60", "--timeout needs a number");
+    if (add.timeout_seconds < 0 || add.timeout_seconds > INT32_MAX)
+        misuse("write it like: --timeout 60", "--timeout needs a number");
     membership_open(cluster, invocation);
     add.name = invocation->arguments[0];
     add.address = membership_resolve(cluster, add.name);
@@ -188,11 +188,10 @@ const struct command add_command = {
     .arguments = "HOST",
     .summary = "add a machine, or replace one",
     .details =
-        "Writes the machine's folder in the set-up directory, or else a configuration file here, "
-        "and\n"
-        "prints how to start it. Once it votes, it gets the settings on which the data nodes "
-        "agree,\n"
-        "and all nodes store the new list of members. If it is interrupted, repeat the command.\n",
+        "Writes the machine's folder in the set-up directory, or else a configuration file here,\n"
+        "with the settings of the data nodes, and prints how to start it. Once it votes, all "
+        "nodes\n"
+        "store the new list of members. If it is interrupted, repeat the command.\n",
     .options = options,
     .arguments_min = 1,
     .arguments_max = 1,

@@ -8,6 +8,7 @@
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"
 #include "src/admin/move.h"
+#include "src/admin/rewrite.h"
 #include "src/admin/terminal.h"
 
 enum { REPLICAS_MAX = 64, CATCH_UP_SECONDS = 10, PROMOTIONS_MAX = 5 };
@@ -270,11 +271,15 @@ static void disconnect_clients(void) {
 /* NULL, or why the node may still have the password. */
 static const char *forget_redis(const struct node *node, struct remote *remote) {
     const char *file = remote_setting(remote, "masterauth-file");
-    bool is_done = file != NULL &&
-                   remote_call(remote, WORDS("CONFIG", "SET", "masterauth", "", "masteruser", "",
-                                             "replica-announced", "yes")) != NULL &&
-                   (answer_field(node->answer, "config_file").size == 0 ||
-                    remote_call(remote, WORDS("CONFIG", "REWRITE")) != NULL);
+    const char *const *store =
+        rewrite_is_supported(node)
+            ? WORDS("CONFIG", "STORE", "masterauth", "masteruser", "replica-announced", "replicaof")
+            : WORDS("CONFIG", "REWRITE");
+    bool is_done =
+        file != NULL &&
+        remote_call(remote, WORDS("CONFIG", "SET", "masterauth", "", "masteruser", "",
+                                  "replica-announced", "yes")) != NULL &&
+        (answer_field(node->answer, "config_file").size == 0 || remote_call(remote, store) != NULL);
     return !is_done ? remote->error : file[0] != '\0' ? "in its masterauth-file" : NULL;
 }
 

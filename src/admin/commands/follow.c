@@ -184,6 +184,9 @@ static void check_settings(const struct move *move, const struct node *node, con
 /* --- Changes ---------------------------------------------------------------------------------- */
 
 /* With replica-announced no, a Redis Sentinel never promotes the cluster. */
+static const char *const *const stored_settings = WORDS(
+    "masteruser", "masterauth", "replica-announced", "tls-replication", "tls-cluster", "replicaof");
+
 static void configure(const struct move *move, const struct node *node, const char *password) {
     const struct endpoint *source = &move->redis.endpoint;
     if (is_set(move, node, "tls-replication", "yes"))
@@ -267,7 +270,8 @@ static int run(const struct invocation *invocation) {
         else
             check_node(&move->view.nodes[i], move);
     }
-    const struct node *without_file = rewrite_check(move->target, &move->view, witness);
+    const struct node *without_file =
+        rewrite_check(move->target, &move->view, witness, stored_settings);
     for (const struct node *node = move->view.nodes; node < end; node++)
         if (!node->is_witness) check_settings(move, node, password);
     bool discards = copy_needs_discard(move->node->info, move->redis.info, &source->address);
@@ -275,13 +279,14 @@ static int run(const struct invocation *invocation) {
 
     for (const struct node *node = move->view.nodes; node < end; node++)
         if (!node->is_witness) configure(move, node, password);
-    rewrite_all(move->target, &move->view, witness);
+    rewrite_all(move->target, &move->view, witness, stored_settings);
     if (without_file != NULL)
         progress("Note: %s has no configuration file. After a restart, repeat this command",
                  without_file->name);
     start(invocation, move, discards);
     /* Without a Raft log, only a replicaof line makes it follow after a restart. */
-    if (move->view.nodes[0].is_memory_only) rewrite_all(move->target, &move->view, NULL);
+    if (move->view.nodes[0].is_memory_only)
+        rewrite_all(move->target, &move->view, NULL, stored_settings);
     progress("Copying the data of %s", remote_name(&move->redis));
     if (move_await_copy(move, 0) == COPY_NONE)
         fail("name Redis by an address that no node has", "the cluster does not follow %s",

@@ -18,7 +18,7 @@
 static const struct {
     const char *cause, *next;
 } refusals[] = {
-    [PASSWORD_NO_USER] = {"there is no user %s", "list the users with: hamok cli ACL USERS"},
+    [PASSWORD_NO_USER] = {"there is no user %s", "name a user that ACL USERS shows"},
     [PASSWORD_DISABLED] = {"the user %s is disabled",
                            "name another user, or enable it with ACL SETUSER"},
     [PASSWORD_SEVERAL] = {"%s already has several passwords",
@@ -34,6 +34,7 @@ struct job {
     struct view view;
     const char *absent; /* the names of the nodes that were taken out of the view, or NULL */
     const char *user, *password;
+    const char *items[3];            /* for rewrite.h */
     const char *path, *pending_path; /* NULL without a set-up */
     struct password_facts facts;
     const char *hashes; /* the user's, before the change */
@@ -96,11 +97,20 @@ static void allow_new_login(struct job *job) {
     if (job->facts.is_open && job->target.socket == NULL) job->target.password = job->password;
 }
 
-static void save_acl_files(const struct job *job) {
+/* A line "user default" would override later edits of requirepass, so the first step adds none. */
+static bool must_store(const struct job *job) {
+    const struct node *node = view_data_node(&job->view);
+    return job->facts.wants_finish || job->facts.is_open || !job->is_default ||
+           !request_has(&job->target, node, "requirepass") ||
+           request_has(&job->target, node, "aclfile");
+}
+
+static void check_files(const struct job *job) {
     const struct view *view = &job->view;
+    bool stores = must_store(job);
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
-        if (!node->is_witness && request_has(&job->target, node, "aclfile"))
-            request(&job->target, node, WORDS("ACL", "SAVE"));
+        if (stores || rewrite_is_supported(node))
+            rewrite_check_node(&job->target, node, job->items);
 }
 
 static void store(const char *path, const char *password) {
@@ -148,8 +158,7 @@ static void keep_only(const struct job *job) {
         if (job->is_default && request_has(target, node, "requirepass-file"))
             progress("Warning: put the new password into the requirepass-file of %s.", node->name);
     }
-    save_acl_files(job);
-    rewrite_all(target, view, NULL);
+    rewrite_all(target, view, NULL, job->items);
 }
 
 static void add(const struct job *job) {
@@ -158,10 +167,8 @@ static void add(const struct job *job) {
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
         if (!node->is_witness)
             request(&job->target, node, WORDS("ACL", "SETUSER", job->user, rule));
-    save_acl_files(job);
-    /* A rewrite now would add a line "user default", which overrides later edits of requirepass. */
-    if (!job->is_default || !request_has(&job->target, view_data_node(view), "requirepass"))
-        rewrite_all(&job->target, view, NULL);
+    if (must_store(job))
+        rewrite_all(&job->target, view, NULL, job->items);
     else if (view->nodes[0].is_memory_only)
         progress("Warning: with raft-log no, a restart before --finish removes the new password.");
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
@@ -212,8 +219,8 @@ static void close_old_connections(const struct job *job) {
     }
     if (failure != NULL)
         fail(formatted("upgrade that node if it is older than 0.25, and repeat the command. To "
-                       "close all of the user's connections, run: hamok cli CLIENT KILL USER %s",
-                       job->user),
+                       "close all of the user's connections, run: %s",
+                       HAMOK("cli", "CLIENT", "KILL", "USER", job->user)),
              "connections that used a removed password are still open on %s", failure);
     progress("The connections that used a removed password are closed.");
 }
@@ -223,22 +230,24 @@ static int run(const struct invocation *invocation) {
     job.target = *target_open(invocation);
     job.user = invocation->arguments[0];
     job.is_default = strcmp(job.user, "default") == 0;
+    job.items[0] = formatted("user:%s", job.user);
+    job.items[1] = job.is_default ? "requirepass" : NULL;
     job.facts.wants_finish = invocation_option(invocation, "--finish") != NULL;
     find_password(&job, invocation_option(invocation, "--stdin") != NULL);
     allow_new_login(&job);
     job.view = survey(&job.target);
     if (job.facts.wants_finish) skip_absent_nodes(&job);
-    rewrite_check(&job.target, &job.view, NULL);
+    rewrite_check(&job.target, &job.view, NULL, NULL);
     setup_check_writable(job.target.setup);
     read_user(&job);
     enum password_step step = password_step(&job.facts);
     if (step >= PASSWORD_NO_USER) fail(refusals[step].next, refusals[step].cause, job.user);
+    check_files(&job);
     bool has_yes = invocation_option(invocation, "--yes") != NULL;
     if (step == PASSWORD_KEEP_OLDER)
         confirm(has_yes, "This password is not the newest. Remove the newer ones too?");
     if (job.facts.is_open)
         confirm(has_yes, "The user needs no password now. Refuse logins without one at once?");
-    save_acl_files(&job); /* only an attempt shows whether they are writable */
 
     if (!job.facts.wants_finish) hand_over(&job, step == PASSWORD_ADD_NEW);
     allow_new_login(&job);
@@ -255,9 +264,8 @@ static int run(const struct invocation *invocation) {
     if (is_final)
         progress("%s has only the new password now.", job.user);
     else
-        progress("%s accepts the new password too. When all clients have it, run: hamok "
-                 "password %s --finish",
-                 job.user, job.user);
+        progress("%s accepts the new password too. When all clients have it, run: %s", job.user,
+                 HAMOK("password", job.user, "--finish"));
     if (job.facts.wants_finish) close_old_connections(&job);
     if (unchanged != NULL)
         fail("put the user's line back into that file, and repeat the command",

@@ -23,7 +23,8 @@ static void check_min_replicas(const struct membership *cluster) {
     long long possible = answer_number(node->answer, "min_slaves_possible_slaves");
     const char *wanted = membership_setting(cluster, node, "min-replicas-to-write");
     if (possible > 0 && possible == text_number(bytes_of_text(wanted)))
-        fail(formatted("first run: hamok set min-replicas-to-write %lld", possible - 1),
+        fail(formatted("first run: %s",
+                       HAMOK("set", "min-replicas-to-write", formatted("%lld", possible - 1))),
              "the cluster would refuse writes, because min-replicas-to-write is %s", wanted);
 }
 
@@ -44,13 +45,13 @@ static int run(const struct invocation *invocation) {
     const struct node *node = members_find(&cluster.view, &address);
     if (node != NULL) membership_check_removal(&cluster, node);
     if (node != NULL) check_min_replicas(&cluster);
-    /* Without a set-up, a run that has ended between CONFIG SET and REWRITE leaves no trace. */
+    /* Without a set-up, a run that has ended between CONFIG SET and STORE leaves no trace. */
     if (node == NULL && !has_traces(&cluster, &address))
         fail(formatted("use a name that hamok status shows. If its removal was interrupted, store "
-                       "the list of members with: hamok add %s",
-                       view_data_node(&cluster.view)->name),
+                       "the list of members with: %s",
+                       HAMOK("add", view_data_node(&cluster.view)->name)),
              "%s is not a member", invocation->arguments[0]);
-    membership_check_files(&cluster, node);
+    membership_check_files(&cluster, NULL, node);
     if (node != NULL) {
         ask(&cluster.view, node, invocation_option(invocation, "--yes") != NULL);
         membership_remove(&cluster, &address);

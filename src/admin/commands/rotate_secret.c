@@ -78,7 +78,7 @@ static int run(const struct invocation *invocation) {
     const char *absent =
         reaches_majorities(&view) && has_begun(target, &view) ? remove_absent(&view) : NULL;
     const struct node *end = view.nodes + view.node_count;
-    const struct node *without_file = rewrite_check(target, &view, NULL);
+    const struct node *without_file = rewrite_check(target, &view, NULL, WORDS("raft-secret"));
     if (without_file != NULL)
         fail("change the secret on each node's command line and restart them together, or change "
              "their raft-secret-file",
@@ -99,13 +99,16 @@ static int run(const struct invocation *invocation) {
              path);
     for (const struct node *node = view.nodes; node < end; node++)
         request(target, node, WORDS("CONFIG", "SET", "raft-secret", secret));
-    rewrite_all(target, &view, NULL);
-    if (target->setup != NULL) setup_set(target->setup, "raft-secret", secret);
+    rewrite_all(target, &view, NULL, WORDS("raft-secret"));
+    if (target->setup != NULL) setup_set(target->setup, "raft-secret", secret, false);
     file_remove(path);
     if (absent != NULL)
-        fail("if they run, repeat the command. Otherwise copy the line raft-secret from another "
-             "node's file into theirs. If a machine is lost, see: hamok status",
-             "all members have the new secret, except%s", absent);
+        fail(
+            formatted(
+                "if they run, repeat the command. Otherwise copy the line raft-secret from another "
+                "node's file into theirs. If a machine is lost, see: %s",
+                HAMOK("status")),
+            "all members have the new secret, except%s", absent);
     progress("All nodes have the new secret in their files. If the old one has leaked, restart "
              "them one by one, which closes the old connections.");
     return 0;

@@ -46,9 +46,11 @@ int members_count_voters(const struct view *view, const struct node *except) {
     return count;
 }
 
-void members_list(const struct view *view, const struct address *added, struct buffer *list) {
+void members_list(const struct view *view, const struct address *added, const struct node *removed,
+                  struct buffer *list) {
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
-        if (node->is_voter && (added == NULL || !address_equal(view_address(node), added)))
+        if (node->is_voter && node != removed &&
+            (added == NULL || !address_equal(view_address(node), added)))
             buffer_append_format(list, "%s,", address_text(view_address(node)).text);
     if (added != NULL) buffer_append_format(list, "%s,", address_text(added).text);
     if (list->size > 0) list->size--;
@@ -83,29 +85,4 @@ enum add_step members_add_step(const struct view *view, const struct address *ad
         return ADD_REPLACE;
     /* A witness may have a password that we do not know. */
     return members_works(node) && (node->serves || node->is_witness) ? ADD_FINISH : ADD_AWAIT_VOTER;
-}
-
-/* A ^ or $ marks the start or the end of a name. CONFIG SET of maxmemory, requirepass and
- * min-replicas-to-write would change all nodes. */
-static const char *const own_settings[] = {
-    "^bind",        "-bind$",      "^port$",        "-port$",        "-announce-",    "^announce$",
-    "^tls-",        "file$",       "filename$",     "^dir$",         "^append",       "^unixsocket",
-    "^cluster$",    "^join$",      "^raft-role$",   "^raft-secret",  "priority$",     "^replicaof$",
-    "^slaveof$",    "^maxmemory$", "^memory-limit", "^io-threads",   "cpulist$",      "^daemonize$",
-    "^requirepass", "-to-write$",  "^supervised$",  "^cluster-meet", "^cluster-slots"};
-
-bool members_share_setting(const char *name, bool is_witness) {
-    /* `hamok follow` sets these, and any data node may become the one that connects to Redis. */
-    if (strcmp(name, "tls-replication") == 0 || strcmp(name, "tls-cluster") == 0)
-        return !is_witness;
-    if (strcmp(name, "raft-replace-lost") == 0) return true; /* also with a witness */
-    struct buffer marked = {0};
-    buffer_append_format(&marked, "^%s$", name);
-    struct bytes text = buffer_bytes(&marked);
-    /* A witness has other defaults for its log and snapshots. */
-    bool is_own = is_witness && (text_is(text, "^save$") || text_contains(text, "^raft-"));
-    for (size_t i = 0; i < COUNT_OF(own_settings); i++)
-        is_own |= text_contains(text, own_settings[i]);
-    buffer_clear(&marked);
-    return !is_own;
 }

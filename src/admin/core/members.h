@@ -14,8 +14,10 @@ bool members_works(const struct node *node);
 bool members_is_lost(const struct node *node);
 /* `except` may be NULL. */
 int members_count_voters(const struct view *view, const struct node *except);
-/* Appends the value for `cluster` and a zero byte: the voters, and `added` unless it is NULL. */
-void members_list(const struct view *view, const struct address *added, struct buffer *list);
+/* Appends the value for `cluster` and a zero byte: the voters, with `added` and without `removed`.
+ * Each may be NULL. */
+void members_list(const struct view *view, const struct address *added, const struct node *removed,
+                  struct buffer *list);
 
 /* Why the member must stay, or NULL. */
 const char *members_removal_fault(const struct view *view, const struct node *node);
@@ -25,6 +27,3 @@ enum add_step { ADD_AWAIT_LEADER, ADD_JOIN, ADD_REPLACE, ADD_AWAIT_VOTER, ADD_FI
 /* `replaces_itself`: the user has declared the member at this address lost. */
 enum add_step members_add_step(const struct view *view, const struct address *address,
                                bool replaces_itself);
-
-/* Whether a new node gets the other data nodes' value of this setting through CONFIG SET. */
-bool members_share_setting(const char *name, bool is_witness);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "src/replica/session/witness_checks.h"
+#include "storages/core/acl/users.h"
 #include "storages/core/cluster/shard_state.h"
 
 /* Follows Redis, except for PUBLISH: a loading member of a larger cluster does not know the
@@ -91,6 +92,11 @@ struct verdict check_followed_source(struct replica *replica, struct session *se
 struct verdict check_newer_request(struct replica *replica, const struct session *session,
                                    const struct request *request) {
     if (replica->state == REPLICA_RUNNING) {
+        /* The other members never see it: see note_local_commands() in command_rights.c. */
+        const struct rights *rights = storages_rights(replica->storages, replica->config.registry);
+        if (request->command->place == COMMAND_LOCAL &&
+            rights->of[request->command->id].counts_as != 0)
+            return verdict_run();
         if (replica_awaits_level(replica, session, request))
             return verdict_wait(REASON_FEATURE_LEVEL);
         return verdict_refuse(REASON_FEATURE_LEVEL, replica_refuse_above_level(replica, request));

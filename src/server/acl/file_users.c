@@ -16,18 +16,22 @@ static bool save_for_witness(struct storages *scratch, const struct user_rules *
     return true;
 }
 
+bool file_users_check_place(const struct config *config, struct buffer *error) {
+    if (CONFIG_STRING(config, ACLFILE)[0] == '\0' || CONFIG_STRING(config, USER)[0] == '\0')
+        return true;
+    buffer_append_format(
+        error, "Configuring Redis with users defined in redis.conf and at the same setting an "
+               "ACL file path is invalid. This setup is very likely to lead to configuration "
+               "errors and security holes, please define either an ACL file or declare users "
+               "directly in your redis.conf, but not both.");
+    return false;
+}
+
 bool file_users_read(const struct server *server, struct log_arguments *lines,
                      struct buffer *of_witness, struct buffer *error) {
     const struct config *config = &server->config;
     const char *name = CONFIG_STRING(config, ACLFILE);
-    if (name[0] != '\0' && CONFIG_STRING(config, USER)[0] != '\0') {
-        buffer_append_format(
-            error, "Configuring Redis with users defined in redis.conf and at the same setting an "
-                   "ACL file path is invalid. This setup is very likely to lead to configuration "
-                   "errors and security holes, please define either an ACL file or declare users "
-                   "directly in your redis.conf, but not both.");
-        return false;
-    }
+    if (!file_users_check_place(config, error)) return false;
     struct storages *scratch = storages_create(0);
     storages_raise_level(scratch, LEVEL_NEWEST);
     /* Building the table of rights would delay every start. */

@@ -8,3 +8,5 @@
  * so it also gets their users_save() text in `of_witness`. False with one line in `error`. */
 bool file_users_read(const struct server *server, struct log_arguments *lines,
                      struct buffer *of_witness, struct buffer *error) MUST_USE;
+/* Fails if the configuration has both `user` lines and an aclfile. */
+bool file_users_check_place(const struct config *config, struct buffer *error) MUST_USE;

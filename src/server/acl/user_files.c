@@ -2,6 +2,7 @@
 #include "src/server/acl/user_files.h"
 
 #include <ctype.h>
+#include <sys/stat.h>
 
 #include "base/config/config_text.h"
 #include "base/config/hidden_text.h"
@@ -236,4 +237,27 @@ bool user_files_read(const char *name, const struct user_rules *by, struct log_a
                    read_text(name, buffer_bytes(&lines), by, arguments, implies_default, errors);
     buffer_clear(&lines);
     return is_read;
+}
+
+static void copy_lines(struct bytes text, const struct config_items *items, bool is_of_items,
+                       struct buffer *out) {
+    for (struct bytes line; config_next_line(&text, &line);) {
+        struct bytes rest = line, word, name;
+        bool is_item = take_word(&rest, &word) && bytes_equal(word, BYTES("user")) &&
+                       split_name(&rest, &name) && config_items_have_user(items, name);
+        if (is_item != is_of_items) continue;
+        buffer_append_bytes(out, line);
+        buffer_append_byte(out, '\n');
+    }
+}
+
+void user_files_merge(struct bytes text, const struct config_items *items, struct bytes newer,
+                      struct buffer *out) {
+    copy_lines(text, items, false, out);
+    copy_lines(newer, items, true, out);
+}
+
+bool user_files_write(const char *name, struct bytes text) {
+    struct stat old; /* The hashes are not for others, and a stricter mode stays. */
+    return text_file_replace(name, text, stat(name, &old) == 0 ? old.st_mode & 0660 : 0660);
 }

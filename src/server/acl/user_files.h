@@ -4,6 +4,7 @@
  * What is read becomes the arguments of RAFT USERS, a line for each user, passwords as digests. */
 #pragma once
 
+#include "src/server/config/config.h"
 #include "src/server/config/log_arguments.h"
 
 /* The text of an ACL file. It tells of all users: where it leaves "default" out, that one may do
@@ -19,3 +20,8 @@ bool user_files_fetch(const char *name, struct buffer *lines, struct buffer *err
 /* For a text that is known to be valid: its lines, without an implied one for "default". */
 void user_files_list_named(struct bytes text, const struct user_rules *by,
                            struct log_arguments *lines);
+/* Appends `text`, in which the users of `items` have their lines from the ACL file `newer`. */
+void user_files_merge(struct bytes text, const struct config_items *items, struct bytes newer,
+                      struct buffer *out);
+/* Replaces the file. False with errno. */
+bool user_files_write(const char *name, struct bytes text) MUST_USE;

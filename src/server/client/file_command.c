@@ -22,6 +22,7 @@ static void destroy(struct file_command *command) {
     buffer_clear(&command->work.path);
     buffer_clear(&command->work.text);
     buffer_clear(&command->work.error);
+    buffer_clear(&command->work.items.users);
     credentials_clear(&command->work.contexts);
     memory_release(command);
 }

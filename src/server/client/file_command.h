@@ -14,6 +14,7 @@ struct file_work {
     struct config config; /* a copy */
     struct buffer path;   /* with its zero byte */
     struct buffer text, error;
+    struct config_items items;
     struct credentials_contexts contexts;
     bool has_succeeded; /* what `run` has returned */
     int error_number;   /* errno after `run` */

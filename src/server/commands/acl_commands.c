@@ -330,9 +330,7 @@ static void prepare_save(struct file_work *work, const struct command_call *call
 }
 
 static bool write_file(struct file_work *work) {
-    struct stat old; /* The hashes are not for others, and a stricter mode stays. */
-    mode_t mode = stat(work->path.data, &old) == 0 ? old.st_mode & 0660 : 0660;
-    if (text_file_replace(work->path.data, buffer_bytes(&work->text), mode)) return true;
+    if (user_files_write(work->path.data, buffer_bytes(&work->text))) return true;
     buffer_append_format(&work->error, "%s", file_replace_error(work->path.data, NULL).text);
     return false;
 }

@@ -24,3 +24,14 @@ void commands_reply_help(struct command_call *call, const char *const *lines, ui
     reply_simple(call->reply, "HELP");
     reply_simple(call->reply, "    List these subcommands.");
 }
+
+bool commands_may_run(const struct command_call *call, const char *name, const char *subcommand,
+                      const char *argument) {
+    const struct bytes args[] = {bytes_of_text(name), bytes_of_text(subcommand),
+                                 bytes_of_text(argument == NULL ? "" : argument)};
+    uint32_t count = argument == NULL ? 2 : 3;
+    struct acl_request request = {
+        .command = command_lookup(call->registry, args, count), .args = args, .count = count};
+    return storages_judge(call->storages, call->registry, call_session(call)->user, &request,
+                          NULL) == VERDICT_ALLOWED;
+}

@@ -70,6 +70,9 @@ void commands_transfer_leadership(struct command_call *call, uint32_t node);
 void commands_cluster_meet(struct command_call *call);
 /* For a command that needs the Raft log: true after an error reply, if the node has none. */
 bool commands_refuse_if_memory_only(struct command_call *call, const char *advice);
+/* Whether the client may run this subcommand. `argument` may be NULL. */
+bool commands_may_run(const struct command_call *call, const char *name, const char *subcommand,
+                      const char *argument);
 /* A backup has the users' password hashes, which ACL LIST shows too. */
 bool commands_may_read_users(const struct command_call *call);
 

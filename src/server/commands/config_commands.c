@@ -1,4 +1,5 @@
-/* config_commands.c: CONFIG GET, SET, RESETSTAT, REWRITE, HELP. */
+/* config_commands.c: CONFIG GET, SET, RESETSTAT, EXPORT and HELP, and the rows of config_store.h.
+ */
 #include "base/glob.h"
 #include "base/memory.h"
 #include "src/replica/state/task.h"
@@ -9,8 +10,9 @@
 #include "src/server/cluster/placement.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
-#include "src/server/commands/user_validator.h"
+#include "src/server/commands/config_store.h"
 #include "src/server/config/config_file.h"
+#include "src/server/config/config_lines.h"
 #include "src/server/config/log_arguments.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/control.h"
@@ -27,8 +29,6 @@
 #include "storages/generic/enabled_modules.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/generic/user_commands.h"
-
-enum { CONFIG_GET_ID = 751 };
 
 static void run_config(struct command_call *call) {
     CHECK(call == NULL && "the registry answers for the container itself");
@@ -55,6 +55,12 @@ static bool matches_any(const struct command_call *call, const char *name, bool 
     return false;
 }
 
+static bool asks_for_shared(const struct command_call *call) {
+    for (uint32_t i = 2; i < call->count; i++)
+        if (command_option(call, i, "@shared")) return true;
+    return false;
+}
+
 static void reply_pair(struct command_call *call, enum config_id id, struct bytes name) {
     const struct config *config = &call_server(call)->config;
     struct buffer value = {0};
@@ -68,15 +74,6 @@ static void reply_pair(struct command_call *call, enum config_id id, struct byte
     reply_bulk(call->reply, name);
     reply_bulk(call->reply, buffer_bytes(&value));
     buffer_clear(&value);
-}
-
-/* What is shown, or stays as it is, is what counts. */
-static void refresh(struct server *server, enum config_id first, enum config_id end) {
-    for (enum config_id id = first; id < end; id++)
-        cluster_settings_refresh_row(server, id);
-    process_memory_refresh_maxmemory(server);
-    auth_cache_refresh_password(server);
-    startup_driver_refresh_source(server);
 }
 
 static bool is_on_witness(const struct command_call *call) {
@@ -113,7 +110,7 @@ static void run_get(struct command_call *call) {
     enum config_id named = call->count == 3 ? config_find(call->args[2]) : CONFIG_ROW_COUNT;
     enum config_id first = named == CONFIG_ROW_COUNT ? 0 : named;
     enum config_id end = named == CONFIG_ROW_COUNT ? CONFIG_ROW_COUNT : named + 1;
-    refresh(call_server(call), first, end);
+    config_store_refresh(call_server(call), first, end);
     if (names_withheld_secret(call)) {
         reply_error(call->reply, logins_unknown_error(call_server(call)));
         return;
@@ -122,6 +119,7 @@ static void run_get(struct command_call *call) {
     if (!CONFIG_IS_ON(&call_server(call)->config, REDIS_COMPATIBILITY))
         hidden |= CONFIG_NEWER | CONFIG_NEWER_ALIAS;
     uint64_t count = 0;
+    bool wants_shared = asks_for_shared(call);
     size_t mark = reply_deferred_open(call->reply);
     for (enum config_id id = first; id < end; id++) {
         const char *const names[] = {config_rows[id].name, config_rows[id].alias};
@@ -130,9 +128,11 @@ static void run_get(struct command_call *call) {
             is_withheld(call, id))
             continue;
         for (size_t i = 0; i < COUNT_OF(names); i++) {
-            struct bytes shown;
+            struct bytes shown = bytes_of_text(names[0]);
             bool is_hidden = (config_rows[id].flags & hiding[i]) != 0;
-            if (names[i] == NULL || !matches_any(call, names[i], is_hidden, &shown)) continue;
+            bool is_shared = i == 0 && wants_shared && config_is_shared(id);
+            if (names[i] == NULL || !(matches_any(call, names[i], is_hidden, &shown) || is_shared))
+                continue;
             reply_pair(call, id, shown);
             count++;
         }
@@ -153,18 +153,10 @@ static bool has_configured_default(const struct command_call *call) {
     return user != NULL && (user->flags & USER_KEEPS_OWN) == 0;
 }
 
-static bool may_get_secret(const struct command_call *call) {
-    const struct bytes args[] = {BYTES("config"), BYTES("get"), BYTES("raft-secret")};
-    struct acl_request request = {.command = command_by_id(call->registry, CONFIG_GET_ID),
-                                  .args = args,
-                                  .count = COUNT_OF(args)};
-    return storages_judge(call->storages, call->registry, call_session(call)->user, &request,
-                          NULL) == VERDICT_ALLOWED;
-}
-
 /* A client that chooses the secret can connect as a peer, like one that reads it. */
 static const char *why_secret_is_locked(const struct command_call *call) {
-    if (!may_get_secret(call)) return "this requires the permission for CONFIG GET too";
+    if (!commands_may_run(call, "config", "get", "raft-secret"))
+        return "this requires the permission for CONFIG GET too";
     if (config_secret_file(&call_server(call)->config, CONFIG_RAFT_SECRET_ROW) != CONFIG_ROW_COUNT)
         return "this node reads it from raft-secret-file: change that file, which needs no restart";
     if (config_is_in_arguments(CONFIG_RAFT_SECRET_ROW))
@@ -488,7 +480,7 @@ static bool waits_for_names(const struct command_call *call, const struct config
 static void try_set(struct file_work *tls_files, struct command_call *call) {
     struct server *server = call_server(call);
     struct config wanted;
-    refresh(server, 0, CONFIG_ROW_COUNT);
+    config_store_refresh(server, 0, CONFIG_ROW_COUNT);
     config_init(&wanted);
     config_copy(&wanted, &server->config);
     wanted.system_memory = server->config.system_memory;
@@ -548,112 +540,46 @@ static void run_resetstat(struct command_call *call) {
     reply_ok(call->reply);
 }
 
-static bool has_line_for_default(const struct config *config) {
-    struct bytes rest = CONFIG_BYTES(config, USER);
-    for (struct bytes line; config_next_line(&rest, &line);)
-        if (bytes_equal(user_line_name(line), BYTES("default"))) return true;
+/* One selector must allow them all. A user who may do all that can also grant any permission. */
+static bool may_administer(const struct command_call *call) {
+    uint32_t number = call_session(call)->user;
+    if (number == USER_OPERATOR || !users_may_bind(storages_users(call->storages), number))
+        return true;
+    const struct command_set *admin =
+        &storages_rights(call->storages, call->registry)
+             ->of_category[__builtin_ctz(rights_category(BYTES("admin")))];
+    const struct user *user = storages_user(call->storages, call->registry, number);
+    for (uint32_t i = 0; user != NULL && i < user->selector_count; i++) {
+        uint64_t missing = 0;
+        for (size_t word = 0; word < RIGHTS_WORDS; word++)
+            missing |= admin->words[word] & ~user->selectors[i].commands.allowed[word];
+        if (missing == 0) return true;
+    }
     return false;
 }
 
-/* A line for "default" would override a later edit of requirepass, so it is not added needlessly.
- */
-static void set_user_lines(struct config *config, struct bytes users, bool as_redis_8) {
-    struct buffer implied = {0}, kept = {0};
-    struct bytes password = CONFIG_BYTES(config, REQUIREPASS);
-    char rule[2 + PASSWORD_SIZE + 1] = "";
-    if (password.size > 0) {
-        memcpy(rule, " #", 2);
-        password_digest(password, rule + 2);
-    }
-    if (!has_line_for_default(config))
-        buffer_append_format(&implied, "user default on%s%s%s ~* &* +@all",
-                             password.size > 0 ? "" : " nopass",
-                             as_redis_8 ? " sanitize-payload" : "", rule);
-    for (struct bytes line; config_next_line(&users, &line);) {
-        if (bytes_equal(line, buffer_bytes(&implied))) continue;
-        buffer_append_bytes(&kept, line);
-        buffer_append_byte(&kept, '\n');
-    }
-    config_set_users(config, buffer_bytes(&kept));
-    buffer_clear(&implied);
-    buffer_clear(&kept);
-}
-
-/* The users in force take the place of the file's lines, but where an ACL file has them. Nothing is
- * said of "default" as long as requirepass says it all. While a node loads, the lines stay. */
-static void refresh_users(const struct command_call *call) {
+static void run_export(struct command_call *call) {
     struct server *server = call_server(call);
-    struct config *config = &server->config;
-    bool are_told = storages_users(call->storages)->changes > 0;
-    if (CONFIG_STRING(config, ACLFILE)[0] != '\0' || !server_knows_users(server)) return;
-    if (is_on_witness(call)) return; /* Its users are those of the lines. */
-    if (!are_told && CONFIG_STRING(config, USER)[0] == '\0') return;
-    struct buffer text = {0};
-    acl_print_users(call, &text);
-    set_user_lines(config, buffer_bytes(&text), storages_replies_as_redis_8(call->storages));
-    buffer_clear(&text);
-}
-
-static void prepare_rewrite(struct file_work *work, const struct command_call *call) {
-    struct server *server = call_server(call);
-    refresh(server, 0, CONFIG_ROW_COUNT);
-    refresh_users(call);
-    config_copy(&work->config, &server->config);
-    work->config.system_memory = server->config.system_memory;
-    buffer_append(&work->path, server->config_path.data, strlen(server->config_path.data) + 1);
-}
-
-/* Whether the next start gets the secret that CONFIG SET has assigned, if it has assigned one. */
-static bool keeps_secret(const struct config *next, struct bytes assigned, struct buffer *error) {
-    if (assigned.size == 0 || bytes_equal(assigned, CONFIG_BYTES(next, RAFT_SECRET))) return true;
-    buffer_append_format(error, "Rewriting config file: an included file overrides raft-secret at "
-                                "the next start: remove that line, and repeat CONFIG REWRITE");
-    return false;
-}
-
-/* Afterwards, work->config is what the next start would read, unless there is an error, and
- * work->text is the secret that CONFIG SET has assigned. */
-static bool store_config(struct file_work *work) {
-    struct config_validator validator = user_validator_create();
-    if (work->config.values[CONFIG_RAFT_SECRET_ROW].is_from_client &&
-        config_secret_file(&work->config, CONFIG_RAFT_SECRET_ROW) == CONFIG_ROW_COUNT)
-        buffer_append_bytes(&work->text, CONFIG_BYTES(&work->config, RAFT_SECRET));
-    bool is_stored = config_store(&work->config, &validator, work->path.data, &work->error);
-    if (is_stored) config_reload(&work->config, &validator, work->path.data, &work->error);
-    user_validator_destroy(&validator);
-    return is_stored;
-}
-
-static void finish_rewrite(struct file_work *work, struct command_call *call) {
-    struct server *server = call_server(call);
-    const struct buffer *error = &work->error;
-    bool is_done = work->has_succeeded;
-    if (is_done && error->size == 0) {
-        startup_driver_note_rewrite(server, &work->config);
-        is_done = keeps_secret(&work->config, buffer_bytes(&work->text), &work->error);
-    }
-    if (is_done) {
-        log_line(&server->log, LOG_LEVEL_NOTICE, "CONFIG REWRITE executed with success.");
-        startup_driver_reply_ok(call);
+    if (!may_administer(call)) {
+        reply_error(call->reply, "NOPERM CONFIG EXPORT needs all commands of @admin, because it "
+                                 "shows secrets and renamed commands");
+    } else if (logins_is_unconfirmed(call_session(call))) {
+        reply_error(call->reply, logins_unknown_error(server));
     } else {
-        log_line(&server->log, LOG_LEVEL_WARNING, "CONFIG REWRITE failed: %.*s", (int)error->size,
-                 error->data);
-        reply_error_format(call->reply, "ERR %.*s", (int)error->size, error->data);
+        struct buffer text = {0};
+        config_store_refresh(server, 0, CONFIG_ROW_COUNT);
+        config_export(&server->config, &text);
+        reply_bulk(call->reply, buffer_bytes(&text));
+        buffer_clear(&text);
     }
-}
-
-static void run_rewrite(struct command_call *call) {
-    if (call_server(call)->config_path.size == 0)
-        reply_error(call->reply, "ERR The server is running without a config file");
-    else if (call_server(call)->startup->has_edits) /* It would overwrite the edits. */
-        reply_error(call->reply, commands_still_loading);
-    else
-        file_command_run(call, (struct file_steps){prepare_rewrite, store_config, finish_rewrite},
-                         NULL);
 }
 
 static void run_help(struct command_call *call) {
     static const char *const lines[] = {
+        "CHECK <directive>[=<value>]|user:<name> ...",
+        "    Show what CONFIG SET and CONFIG STORE would overwrite or lose, and change nothing.",
+        "EXPORT",
+        "    Return a configuration file for a new member.",
         "GET <pattern>",
         "    Show each directive whose name fits the glob pattern, with its value.",
         "SET <directive> <value>",
@@ -662,6 +588,8 @@ static void run_help(struct command_call *call) {
         "    Set this node's counters back to zero.",
         "REWRITE",
         "    Store the values in effect in this node's configuration file.",
+        "STORE <directive>|user:<name> ...",
+        "    Store only these, and keep the file's other lines as they are.",
     };
     commands_reply_help(call, lines, COUNT_OF(lines));
 }
@@ -678,7 +606,7 @@ static const struct command config_commands[] = {
      .since = "2.0.0",
      .complexity = "That of the subcommand",
      .summary = "Read and change the directives of this node and the cluster's settings"},
-    {.id = CONFIG_GET_ID,
+    {.id = 751,
      .name = "config|get",
      .scope = SCOPE_ALL_SHARDS,
      .run = run_get,
@@ -719,7 +647,7 @@ static const struct command config_commands[] = {
     {.id = 754,
      .name = "config|rewrite",
      .scope = SCOPE_NODE,
-     .run = run_rewrite,
+     .run = config_store_run_rewrite,
      .arity = 2,
      .place = COMMAND_LOCAL,
      .waits = true,
@@ -728,6 +656,46 @@ static const struct command config_commands[] = {
      .since = "2.8.0",
      .complexity = "O(N) for N lines and directives",
      .summary = "Store the values in effect in this node's configuration file"},
+    {.id = 756,
+     .name = "config|store",
+     .scope = SCOPE_NODE,
+     .run = config_store_run_store,
+     .arity = -3,
+     .place = COMMAND_LOCAL,
+     .waits = true,
+     .level = LEVEL_OF_LOCAL_COMMANDS,
+     .flags = CONFIG_FLAGS | COMMAND_FOLLOWS_WRITES,
+     .group = "server",
+     .since = "7.0.0",
+     .complexity = "O(N) for N lines and directives",
+     .summary = "Store some directives or users in this node's files, and keep the other lines",
+     .arguments = "s:item*"},
+    {.id = 757,
+     .name = "config|check",
+     .scope = SCOPE_NODE,
+     .run = config_store_run_check,
+     .arity = -3,
+     .place = COMMAND_LOCAL,
+     .waits = true,
+     .level = LEVEL_OF_LOCAL_COMMANDS,
+     .flags = CONFIG_FLAGS | COMMAND_FOLLOWS_WRITES,
+     .group = "server",
+     .since = "7.0.0",
+     .complexity = "O(N) for N lines and directives",
+     .summary = "Show what a change of directives or users would overwrite or lose",
+     .arguments = "s:item*"},
+    {.id = 758,
+     .name = "config|export",
+     .scope = SCOPE_NODE,
+     .run = run_export,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .level = LEVEL_OF_LOCAL_COMMANDS,
+     .flags = CONFIG_FLAGS | COMMAND_FOLLOWS_WRITES,
+     .group = "server",
+     .since = "7.0.0",
+     .complexity = "O(N) for N known directives",
+     .summary = "Return a configuration file for a new member"},
     {.id = 755,
      .name = "config|help",
      .scope = SCOPE_NODE,

@@ -32,12 +32,7 @@ static void run_replconf(struct command_call *call) {
 }
 
 bool commands_may_read_users(const struct command_call *call) {
-    const struct bytes args[] = {BYTES("acl"), BYTES("list")};
-    struct acl_request request = {.command = command_lookup(call->registry, args, COUNT_OF(args)),
-                                  .args = args,
-                                  .count = COUNT_OF(args)};
-    return storages_judge(call->storages, call->registry, call_session(call)->user, &request,
-                          NULL) == VERDICT_ALLOWED;
+    return commands_may_run(call, "acl", "list", NULL);
 }
 
 static const char *why_refused(const struct command_call *call,

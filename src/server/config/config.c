@@ -9,6 +9,7 @@
 
 #include "base/config/config_text.h"
 #include "base/config/time_text.h"
+#include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/shortest_double.h"
@@ -432,6 +433,7 @@ void config_clear(struct config *config) {
     renamed_commands_clear(&config->renamed_commands);
     buffer_clear(&config->overridden_password);
     buffer_clear(&config->module_warnings);
+    buffer_clear(&config->included);
     offset_index_clear(&config->user_index);
     memset(config, 0, sizeof(*config));
 }
@@ -525,6 +527,22 @@ enum config_id config_secret_file(const struct config *config, enum config_id id
     for (size_t i = 0; i < COUNT_OF(pairs); i++)
         if (pairs[i].secret == id && config->values[pairs[i].file].size > 0) return pairs[i].file;
     return CONFIG_ROW_COUNT;
+}
+
+void config_items_add_user(struct config_items *items, struct bytes name) {
+    buffer_append_bytes(&items->users, name);
+    buffer_append_byte(&items->users, '\n');
+}
+
+bool config_items_have_user(const struct config_items *items, struct bytes name) {
+    struct bytes rest = buffer_bytes(&items->users);
+    for (struct bytes line; config_next_line(&rest, &line);)
+        if (bytes_equal(line, name)) return true;
+    return items->has_row[CONFIG_USER_ROW];
+}
+
+bool config_items_have_users(const struct config_items *items) {
+    return items->has_row[CONFIG_USER_ROW] || items->users.size > 0;
 }
 
 /* --- finding ------------------------------------------------------------------------------------
@@ -1013,6 +1031,31 @@ bool config_is_equal(const struct config *a, const struct config *b, enum config
     return a->values[id].number == b->values[id].number &&
            a->values[id].percent == b->values[id].percent &&
            bytes_equal(text_of(a, id), text_of(b, id));
+}
+
+/* The order of the members has no meaning. */
+static uint64_t hash_members(struct bytes list) {
+    uint64_t hash = 0;
+    for (struct config_address address; list.size > 0 && config_next_address(&list, &address);)
+        hash += hash_bytes(address.host, address.port);
+    return hash;
+}
+
+uint64_t config_hash(const struct config *config, enum config_id id) {
+    const struct config_value *value = &config->values[id];
+    enum config_id file_id = config_secret_file(config, id);
+    if (file_id != CONFIG_ROW_COUNT) return ~config_hash(config, file_id);
+    if (id == CONFIG_CLUSTER_ROW) return hash_members(text_of(config, id));
+    return hash_bytes(text_of(config, id),
+                      value->percent != 0 ? ~(uint64_t)value->percent : (uint64_t)value->number);
+}
+
+bool config_is_shared(enum config_id id) {
+    const struct config_row *row = &config_rows[id];
+    const uint32_t excluded = CONFIG_CLUSTER | CONFIG_PER_NODE | CONFIG_SECRET | CONFIG_OWN |
+                              CONFIG_UNIQUE | CONFIG_MACHINE | CONFIG_EXCLUSIVE;
+    bool may_be_path = row->kind == CONFIG_TEXT && row->list == NULL;
+    return (row->flags & excluded) == 0 && row->note == NULL && !may_be_path;
 }
 
 /* A witness fetches each snapshot over the network, and serves nothing from its log's tail. */

@@ -42,6 +42,15 @@ enum config_flag {
     CONFIG_NEWER = 1 << 12,    /* not in Redis 7.0: CONFIG_HIDDEN unless redis-compatibility is 8 */
     CONFIG_NEWER_ALIAS = 1 << 13, /* the same, for its alias only */
     CONFIG_PER_NODE = 1 << 14, /* a SETTING() without CONFIG_CLUSTER: files do not reach the log */
+    /* What a new member gets (CONFIG EXPORT, `hamok add`), and where `hamok set` applies a value.
+     * A node setting without the first four flags should be equal on all data nodes. */
+    CONFIG_OWN = 1 << 15,         /* concerns only this node, and is not exported */
+    CONFIG_UNIQUE = 1 << 16,      /* likewise, and one value for all nodes would be wrong */
+    CONFIG_MACHINE = 1 << 17,     /* a path or an address, which another machine may not have */
+    CONFIG_EXCLUSIVE = 1 << 18,   /* two nodes on one machine cannot have the same value */
+    CONFIG_LINKS = 1 << 19,       /* a change can disconnect the nodes from each other */
+    CONFIG_DATA_ONLY = 1 << 20,   /* a witness does not need it, or has another default */
+    CONFIG_BEFORE_JOIN = 1 << 21, /* a node must not start without it, so it is always copied */
 };
 
 enum { IO_THREADS_MAX = 128 }; /* with the main thread */
@@ -96,6 +105,8 @@ struct config_value {
     bool overrides;          /* an earlier line had `overridden`; these two are not copied */
     int64_t overridden;
     uint8_t percent; /* maxmemory: `number` is this share of config.system_memory; 0: it is not */
+    /* config_hash() of the files' value when this node last read or wrote it; not copied. */
+    uint64_t stored_hash;
 };
 
 struct config {
@@ -109,9 +120,19 @@ struct config {
     struct renamed_commands renamed_commands; /* the result of those lines; not copied */
     struct buffer overridden_password;        /* of an earlier requirepass; not copied */
     struct buffer module_warnings;            /* module_lines.h: one line each; not copied */
+    struct buffer included;                   /* the files, each after ", "; not copied */
     struct offset_index user_index;           /* of the `user` lines, by name; not copied */
     size_t users_of_earlier_files;            /* bytes of those lines */
 };
+
+/* Some directives and users. A zeroed one is empty, and its owner clears `users`. */
+struct config_items {
+    bool has_row[CONFIG_ROW_COUNT]; /* the row of `user` stands for all users */
+    struct buffer users;            /* names, a line each */
+};
+void config_items_add_user(struct config_items *items, struct bytes name);
+bool config_items_have_user(const struct config_items *items, struct bytes name);
+bool config_items_have_users(const struct config_items *items);
 
 /* The value of directive PORT is CONFIG_NUMBER(config, PORT). */
 #define CONFIG_NUMBER(config, symbol) ((config)->values[CONFIG_##symbol##_ROW].number)
@@ -165,6 +186,10 @@ bool config_is_standard(const struct config *config, enum config_id id);
 /* Whether the value promises a restriction that is not enforced, which deserves a warning. */
 bool config_is_unenforced(const struct config *config, enum config_id id);
 bool config_is_equal(const struct config *a, const struct config *b, enum config_id id);
+/* Equal for values that mean the same in a file. For a secret from a file, it covers the path. */
+uint64_t config_hash(const struct config *config, enum config_id id);
+/* Whether it is a node setting that should be equal on all data nodes, and no secret or path. */
+bool config_is_shared(enum config_id id);
 /* TLS on the connections that this node dials. AUTO, the default of a node with only a TLS port,
  * encrypts them but lets no certificate replace raft-secret, because clients have certificates too.
  */

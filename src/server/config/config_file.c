@@ -2,7 +2,6 @@
 #include "src/server/config/config_file.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -66,6 +65,7 @@ static bool read_file(struct config *config, const struct config_validator *vali
     struct buffer text = {0};
     bool done = text_file_read(name, &text);
     config->lacks_file |= !done;
+    if (depth > 1) buffer_append_format(&config->included, ", %s", name);
     if (!done)
         buffer_append_format(error, "Fatal error, can't open config file '%s': %s", name,
                              file_error(name, NULL).text);
@@ -228,7 +228,7 @@ static bool read_arguments(struct config *config, const struct config_validator 
 
 /* The image's entry point cannot see included files or the arguments of a shell command. It passes
  * the name of the variable that demands a password, and the check is made here. */
-static bool check_required_password(const struct config *config, struct buffer *error) {
+bool config_check_required_password(const struct config *config, struct buffer *error) {
     const char *variable = getenv("HAMOK_PASSWORD_REQUIRED_BY");
     if (variable == NULL || CONFIG_BYTES(config, REQUIREPASS).size > 0 ||
         config_secret_file(config, CONFIG_REQUIREPASS_ROW) != CONFIG_ROW_COUNT)
@@ -303,18 +303,22 @@ bool config_load(struct config *config, const struct config_validator *validator
     if (!read_arguments(config, validator, error)) return false;
     if (from_input && !check_input_is_unwatched(config, error)) return false;
     startup.directory = getcwd(NULL, 0);
-    return check_required_password(config, error);
+    return config_check_required_password(config, error);
 }
 
-void config_reload(struct config *config, const struct config_validator *validator,
-                   const char *path, struct buffer *error) {
+bool config_reload(struct config *config, const struct config_validator *validator,
+                   const char *path, struct bytes text, struct buffer *error) {
+    struct place place = {.name = path, .depth = 1};
     uint64_t system_memory = config->system_memory;
     config_clear(config);
     config_init(config);
     config->system_memory = system_memory;
-    if (read_defaults(config, validator, error) && read_file(config, validator, path, 1, error) &&
-        read_whole(config, validator, &startup.input, "standard input", 1, error))
-        (void)read_arguments(config, validator, error);
+    bool is_read = read_defaults(config, validator, error) &&
+                   read_text(config, validator, text, &place, error) &&
+                   read_whole(config, validator, &startup.input, "standard input", 1, error) &&
+                   read_arguments(config, validator, error);
+    config_apply_role(config);
+    return is_read;
 }
 
 static bool has_directive(struct bytes text, enum config_id id) {
@@ -424,41 +428,33 @@ static bool has_password(const struct config *config) {
     return false;
 }
 
-bool config_store(const struct config *config, const struct config_validator *validator,
-                  const char *path, struct buffer *error) {
-    struct buffer old = {0}, text = {0};
+bool config_fetch(const char *path, struct buffer *text) {
+    struct buffer file = {0};
     struct bytes lines;
-    struct stat status = {.st_mode = 0644};
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    bool done = fd < 0 ? errno == ENOENT : fstat(fd, &status) == 0 && text_file_read_all(fd, &old);
-    if (fd >= 0) close(fd);
-    if (done && !config_begin_text(&old, &lines)) {
-        done = false;
-        errno = EILSEQ;
-    }
-    struct buffer wrong = {0};
-    if (done) {
-        struct config environment;
-        config_init(&environment);
-        environment.system_memory = config->system_memory;
-        done = read_defaults(&environment, validator, &wrong);
-        add_included_values(&environment, config, validator, path);
-        config_rewrite(config, &environment, lines, &text);
-        config_clear(&environment);
-        done = done && would_load(validator, buffer_bytes(&text), path, &wrong) &&
-               text_file_replace(path, buffer_bytes(&text),
-                                 status.st_mode & (has_password(config) ? 0770 : 0777));
-    }
-    if (wrong.size > 0)
-        buffer_append_format(error,
-                             "Rewriting config file: left unchanged, because the result would "
-                             "fail at start-up: %.*s",
-                             (int)wrong.size, wrong.data);
-    else if (!done)
-        buffer_append_format(error, "Rewriting config file: %s",
-                             file_replace_error(path, NULL).text);
-    buffer_clear(&wrong);
-    buffer_clear(&old);
-    buffer_clear(&text);
-    return done;
+    bool is_read = text_file_read(path, &file) || errno == ENOENT;
+    bool is_text = is_read && config_begin_text(&file, &lines);
+    int error_number = is_read ? EILSEQ : errno;
+    if (is_text) buffer_append_bytes(text, lines);
+    buffer_clear(&file);
+    errno = error_number;
+    return is_text;
+}
+
+bool config_rewrite_text(const struct config *config, const struct config_validator *validator,
+                         const char *path, struct bytes old, struct buffer *text,
+                         struct buffer *error) {
+    struct config environment;
+    config_init(&environment);
+    environment.system_memory = config->system_memory;
+    bool has_defaults = read_defaults(&environment, validator, error);
+    add_included_values(&environment, config, validator, path);
+    config_rewrite(config, &environment, old, text);
+    config_clear(&environment);
+    return has_defaults && would_load(validator, buffer_bytes(text), path, error);
+}
+
+bool config_write(const struct config *config, const char *path, struct bytes text) {
+    struct stat status;
+    mode_t mode = stat(path, &status) == 0 ? status.st_mode : 0644;
+    return text_file_replace(path, text, mode & (has_password(config) ? 0770 : 0777));
 }

@@ -18,9 +18,11 @@ bool config_load(struct config *config, const struct config_validator *validator
                  char *const *arguments, struct buffer *path, struct buffer *error) MUST_USE;
 
 /* Replaces `config` with what config_load() would read now, with the same arguments and standard
- * input. It has failed if it adds to `error`. One thread at a time may call it. */
-void config_reload(struct config *config, const struct config_validator *validator,
-                   const char *path, struct buffer *error);
+ * input, if the file at `path` had this text. One thread at a time may call it. */
+bool config_reload(struct config *config, const struct config_validator *validator,
+                   const char *path, struct bytes text, struct buffer *error) MUST_USE;
+/* Fails if the image demands a password, and the configuration has none. */
+bool config_check_required_password(const struct config *config, struct buffer *error) MUST_USE;
 
 /* "--port 7001 --save ''" becomes two lines, each word quoted. */
 void config_lines_of_arguments(int count, char *const *arguments, struct buffer *lines);
@@ -33,6 +35,11 @@ void config_print_argument_names(struct buffer *out);
 /* Overwrites the values of secret directives among these arguments, which `ps` shows. */
 void config_hide_secrets(int count, char *const *arguments);
 
-/* CONFIG REWRITE: replaces the file as a whole. False with one line in `error`. */
-bool config_store(const struct config *config, const struct config_validator *validator,
-                  const char *path, struct buffer *error) MUST_USE;
+/* The lines of the file, or none if it does not exist. False with errno. */
+bool config_fetch(const char *path, struct buffer *text) MUST_USE;
+/* CONFIG REWRITE: the text that replaces `old`. Fails if a start would refuse one of its lines. */
+bool config_rewrite_text(const struct config *config, const struct config_validator *validator,
+                         const char *path, struct bytes old, struct buffer *text,
+                         struct buffer *error) MUST_USE;
+/* Replaces the file, which others cannot read if `config` has a password. False with errno. */
+bool config_write(const struct config *config, const char *path, struct bytes text) MUST_USE;

@@ -101,18 +101,27 @@ enum config_line config_read_line(struct config *config, struct bytes line,
 /* --- CONFIG REWRITE -----------------------------------------------------------------------------
  */
 
-static void write_users(const struct config *config, struct buffer *out) {
+/* Writes the lines of the users that are in `items` and not in `except`. */
+static void write_users(const struct config *config, const struct config_items *items,
+                        const struct config_items *except, struct buffer *out) {
     struct bytes rest = bytes_of_text(CONFIG_STRING(config, USER)), line;
     struct offset_index index = {0};
-    while (config_next_user(config, &index, &rest, &line))
-        buffer_append_format(out, "user %.*s\n", (int)line.size, line.data);
+    struct config_words words = {0};
+    while (config_next_user(config, &index, &rest, &line)) {
+        struct bytes name = config_split(line, &words) && words.count > 0 ? words.at[0] : line;
+        if (config_items_have_user(items, name) && !config_items_have_user(except, name))
+            buffer_append_format(out, "user %.*s\n", (int)line.size, line.data);
+    }
+    config_words_clear(&words);
     offset_index_clear(&index);
 }
+
+static const struct config_items no_items, all_users = {.has_row[CONFIG_USER_ROW] = true};
 
 /* The directive's lines, as many as a file needs for it. */
 static void write_directive(const struct config *config, enum config_id id, struct buffer *out) {
     if (id == CONFIG_USER_ROW) {
-        write_users(config, out);
+        write_users(config, &all_users, &no_items, out);
         return;
     }
     if (id == CONFIG_REPLICAOF_ROW && config->values[id].size == 0) return;
@@ -250,4 +259,98 @@ void config_rewrite(const struct config *config, const struct config *environmen
         write_directive(config, id, out);
     }
     config_clear(&modules);
+}
+
+/* --- CONFIG STORE ----------------------------------------------------------------------------- */
+
+/* The command line hides what the file says, so such a directive is always written. */
+static bool must_write(const struct config *config, const struct config *files, enum config_id id) {
+    if (id == CONFIG_USER_ROW || is_left_alone(config, id) ||
+        config_secret_file(config, id) != CONFIG_ROW_COUNT)
+        return false;
+    return config_hash(config, id) != config_hash(files, id) || files->values[id].is_argument ||
+           (!files->values[id].given && needs_line(config, NULL, files, id));
+}
+
+/* The size of the text after the last line that can set other directives. */
+static size_t size_after_includes(struct bytes text) {
+    struct config_words words = {0};
+    size_t size = text.size;
+    for (struct bytes line; config_next_line(&text, &line);)
+        if (config_split(line, &words) && words.count > 0 &&
+            (bytes_equal_ignoring_case(words.at[0], BYTES("include")) ||
+             module_lines_have(words.at[0])))
+            size = text.size;
+    config_words_clear(&words);
+    return size;
+}
+
+static void write_item(const struct config *config, const struct config *files, enum config_id id,
+                       struct buffer *out) {
+    /* Save points add up, also across files. */
+    if (id == CONFIG_SAVE_ROW && files->included.size > 0 && config->values[id].size > 0)
+        buffer_append_format(out, "save \"\"\n");
+    if (!is_never_written(config, id)) write_directive(config, id, out);
+}
+
+static void write_user(const struct config *config, struct bytes name, struct buffer *out) {
+    struct config_items one = {0};
+    config_items_add_user(&one, name);
+    write_users(config, &one, &no_items, out);
+    buffer_clear(&one.users);
+}
+
+/* A line keeps its place, unless a later `include` could override it. */
+void config_rewrite_items(const struct config *config, const struct config_items *items,
+                          const struct config *files, struct bytes old, struct buffer *out) {
+    struct config_items written = {0};
+    struct config_words words = {0};
+    size_t safe_size = size_after_includes(old);
+    for (struct bytes line; config_next_line(&old, &line);) {
+        enum config_id id = CONFIG_ROW_COUNT;
+        if (config_split(line, &words) && words.count > 0) id = config_find(words.at[0]);
+        bool is_safe = old.size < safe_size;
+        if (id == CONFIG_USER_ROW && words.count > 1 &&
+            config_items_have_user(items, words.at[1])) {
+            if (is_safe) write_user(config, words.at[1], out);
+            if (is_safe) config_items_add_user(&written, words.at[1]);
+        } else if (id != CONFIG_ROW_COUNT && items->has_row[id] && must_write(config, files, id)) {
+            if (is_safe && !written.has_row[id]) write_item(config, files, id, out);
+            written.has_row[id] |= is_safe;
+        } else {
+            buffer_append_bytes(out, line);
+            buffer_append_byte(out, '\n');
+        }
+    }
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
+        if (items->has_row[id] && !written.has_row[id] && must_write(config, files, id))
+            write_item(config, files, id, out);
+    write_users(config, items, &written, out);
+    config_words_clear(&words);
+    buffer_clear(&written.users);
+}
+
+/* --- CONFIG EXPORT ---------------------------------------------------------------------------- */
+
+bool config_is_exported(enum config_id id) {
+    uint32_t flags = config_rows[id].flags;
+    return (flags & (CONFIG_OWN | CONFIG_UNIQUE)) == 0 && config_rows[id].note == NULL &&
+           (flags & (CONFIG_CLUSTER | CONFIG_BEFORE_JOIN)) != CONFIG_CLUSTER;
+}
+
+static bool needs_export(const struct config *config, enum config_id id) {
+    uint32_t flags = config_rows[id].flags;
+    if (!config_is_exported(id) || config_secret_file(config, id) != CONFIG_ROW_COUNT) return false;
+    /* A node setting that is not given may have been adapted to this machine, like maxclients. */
+    return (config->values[id].given || (flags & (CONFIG_CLUSTER | CONFIG_PER_NODE)) != 0) &&
+           !config_is_standard(config, id);
+}
+
+void config_export(const struct config *config, struct buffer *out) {
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
+        if (id != CONFIG_RENAME_COMMAND_ROW && needs_export(config, id))
+            write_directive(config, id, out);
+    struct bytes rest = buffer_bytes(&config->renamings);
+    for (struct bytes line; config_next_line(&rest, &line);)
+        buffer_append_format(out, "rename-command %.*s\n", (int)line.size, line.data);
 }

@@ -22,3 +22,13 @@ enum config_line config_read_line(struct config *config, struct bytes line,
  * which may be NULL, is not added, because the line would override a later change there. */
 void config_rewrite(const struct config *config, const struct config *environment, struct bytes old,
                     struct buffer *out);
+
+/* CONFIG STORE: `old` with only the lines of these items changed to the values of `config`. `files`
+ * is what a start would read with `old`, including other files and the command line. */
+void config_rewrite_items(const struct config *config, const struct config_items *items,
+                          const struct config *files, struct bytes old, struct buffer *out);
+
+/* Whether config_export() has the directive, unless it is at its default. */
+bool config_is_exported(enum config_id id);
+/* CONFIG EXPORT: the lines that give a new member the node settings of `config`. */
+void config_export(const struct config *config, struct buffer *out);

@@ -15,7 +15,8 @@
 /* clang-format off */
 #define CONFIG_NEWER_ROWS(X, SETTING)                                                              \
     /* network */                                                                                  \
-    X(UNIXSOCKETGROUP, "unixsocketgroup", NULL, "", CONFIG_NEWER, NULL, CONFIG_ANY_TEXT)           \
+    X(UNIXSOCKETGROUP, "unixsocketgroup", NULL, "",                                                \
+      CONFIG_NEWER | CONFIG_MACHINE, NULL, CONFIG_ANY_TEXT)                                        \
     X(MAX_NEW_CONNECTIONS_PER_CYCLE, "max-new-connections-per-cycle", NULL, "10",                  \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_ACCEPTING, CONFIG_INTEGER_OF(1, 1000))            \
     X(MAX_NEW_TLS_CONNECTIONS_PER_CYCLE, "max-new-tls-connections-per-cycle", NULL, "1",           \
@@ -95,13 +96,13 @@
       CONFIG_HIDDEN | CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                      \
     /* Redis Cluster */                                                                            \
     X(CLUSTER_ANNOUNCE_CLIENT_IPV4, "cluster-announce-client-ipv4", NULL, "",                      \
-      CONFIG_NEWER | CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)                                        \
+      CONFIG_NEWER | CONFIG_MUTABLE | CONFIG_UNIQUE, NULL, CONFIG_ANY_TEXT)                        \
     X(CLUSTER_ANNOUNCE_CLIENT_IPV6, "cluster-announce-client-ipv6", NULL, "",                      \
-      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_ANY_TEXT)                         \
+      CONFIG_NEWER | CONFIG_MUTABLE | CONFIG_UNIQUE, CONFIG_NOTE_CLUSTER, CONFIG_ANY_TEXT)         \
     X(CLUSTER_ANNOUNCE_CLIENT_PORT, "cluster-announce-client-port", NULL, "0",                     \
-      CONFIG_NEWER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                            \
+      CONFIG_NEWER | CONFIG_MUTABLE | CONFIG_OWN, NULL, CONFIG_INTEGER_OF(0, 65535))               \
     X(CLUSTER_ANNOUNCE_CLIENT_TLS_PORT, "cluster-announce-client-tls-port", NULL, "0",             \
-      CONFIG_NEWER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                            \
+      CONFIG_NEWER | CONFIG_MUTABLE | CONFIG_OWN, NULL, CONFIG_INTEGER_OF(0, 65535))               \
     X(CLUSTER_ANNOUNCE_HUMAN_NODENAME, "cluster-announce-human-nodename", NULL, "",                \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_ANY_TEXT)                         \
     X(CLUSTER_BLACKLIST_TTL, "cluster-blacklist-ttl", NULL, "60",                                  \

@@ -47,14 +47,19 @@
 /* clang-format off */
 #define CONFIG_ROWS(X, SETTING)                                                                    \
     /* network */                                                                                  \
-    X(BIND, "bind", NULL, "* -::*", CONFIG_MUTABLE, NULL, CONFIG_LIST_OF(bind))                    \
-    X(PORT, "port", NULL, "6379", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))               \
-    X(UNIXSOCKET, "unixsocket", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                                \
+    X(BIND, "bind", NULL, "* -::*",                                                                \
+      CONFIG_MUTABLE | CONFIG_MACHINE | CONFIG_LINKS, NULL, CONFIG_LIST_OF(bind))                  \
+    X(PORT, "port", NULL, "6379",                                                                  \
+      CONFIG_MUTABLE | CONFIG_MACHINE | CONFIG_EXCLUSIVE | CONFIG_LINKS, NULL,                     \
+      CONFIG_INTEGER_OF(0, 65535))                                                                 \
+    X(UNIXSOCKET, "unixsocket", NULL, "",                                                          \
+      CONFIG_MACHINE | CONFIG_EXCLUSIVE, NULL, CONFIG_ANY_TEXT)                                    \
     X(UNIXSOCKETPERM, "unixsocketperm", NULL, "0", 0, NULL, CONFIG_MODE)                           \
     X(ADMIN_SOCKET, "admin-socket", NULL, "no", 0, NULL, CONFIG_YES_NO)                            \
-    X(HTTP_PORT, "http-port", NULL, "0", 0, NULL, CONFIG_INTEGER_OF(0, 65535))                     \
-    X(HTTP_BIND, "http-bind", NULL, "", 0, NULL, CONFIG_LIST_OF(bind))                             \
-    X(PROTECTED_MODE, "protected-mode", NULL, "yes", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)          \
+    X(HTTP_PORT, "http-port", NULL, "0", CONFIG_EXCLUSIVE, NULL, CONFIG_INTEGER_OF(0, 65535))      \
+    X(HTTP_BIND, "http-bind", NULL, "", CONFIG_MACHINE, NULL, CONFIG_LIST_OF(bind))                \
+    X(PROTECTED_MODE, "protected-mode", NULL, "yes",                                               \
+      CONFIG_MUTABLE | CONFIG_BEFORE_JOIN, NULL, CONFIG_YES_NO)                                    \
     X(TCP_BACKLOG, "tcp-backlog", NULL, "511", 0, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))           \
     X(TCP_KEEPALIVE, "tcp-keepalive", NULL, "300",                                                 \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
@@ -77,13 +82,14 @@
     SETTING(LUA_RENAME_COMMANDS, NULL, "yes", CONFIG_MUTABLE | CONFIG_RESTRICTS, CONFIG_YES_NO,    \
       .note = "scripts always follow rename-command")                                              \
     /* config_lines.c reads its lines. The number is the hash of config.renamed_commands. */       \
-    SETTING(RENAME_COMMAND, NULL, NULL, CONFIG_FILE_ONLY | CONFIG_SECRET, CONFIG_AS_INTEGER)       \
+    SETTING(RENAME_COMMAND, NULL, NULL,                                                            \
+      CONFIG_FILE_ONLY | CONFIG_SECRET | CONFIG_BEFORE_JOIN, CONFIG_AS_INTEGER)                    \
     X(UNAUTHENTICATED_TIMEOUT, "unauthenticated-timeout", NULL, "60",                              \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
     X(UNAUTHENTICATED_MAXCLIENTS, "unauthenticated-maxclients", NULL, "1000",                      \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, UINT32_MAX))                                      \
     X(BIND_SOURCE_ADDR, "bind-source-addr", NULL, "",                                              \
-      CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)                                                       \
+      CONFIG_MUTABLE | CONFIG_OWN | CONFIG_LINKS, NULL, CONFIG_ANY_TEXT)                           \
     X(GOPHER_ENABLED, "gopher-enabled", NULL, "",                                                  \
       CONFIG_FILE_ONLY, "Gopher is not supported, as in Redis 7.0", CONFIG_ANY_TEXT)               \
     X(SOCKET_MARK_ID, "socket-mark-id", NULL, "0",                                                 \
@@ -91,17 +97,18 @@
     X(MAXMEMORY_CLIENTS, "maxmemory-clients", NULL, "0",                                           \
       CONFIG_MUTABLE, NULL, CONFIG_PERCENT)                                                        \
     /* process */                                                                                  \
-    X(DAEMONIZE, "daemonize", NULL, "no", 0, NULL, CONFIG_YES_NO)                                  \
-    X(EXIT_WITH_STDIN, "exit-with-stdin", NULL, "no", 0, NULL, CONFIG_YES_NO)                      \
-    X(SUPERVISED, "supervised", NULL, "no", 0, NULL, CONFIG_CHOICE_OF(supervised))                 \
-    X(PIDFILE, "pidfile", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                                      \
+    X(DAEMONIZE, "daemonize", NULL, "no", CONFIG_OWN, NULL, CONFIG_YES_NO)                         \
+    X(EXIT_WITH_STDIN, "exit-with-stdin", NULL, "no", CONFIG_OWN, NULL, CONFIG_YES_NO)             \
+    X(SUPERVISED, "supervised", NULL, "no", CONFIG_OWN, NULL, CONFIG_CHOICE_OF(supervised))        \
+    X(PIDFILE, "pidfile", NULL, "", CONFIG_MACHINE | CONFIG_EXCLUSIVE, NULL, CONFIG_ANY_TEXT)      \
     X(LOGLEVEL, "loglevel", NULL, "notice", CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(log_level))     \
-    X(LOGFILE, "logfile", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                                      \
+    X(LOGFILE, "logfile", NULL, "", CONFIG_MACHINE | CONFIG_EXCLUSIVE, NULL, CONFIG_ANY_TEXT)      \
     X(SYSLOG_ENABLED, "syslog-enabled", NULL, "no", 0, NULL, CONFIG_YES_NO)                        \
     X(SYSLOG_IDENT, "syslog-ident", NULL, "redis", 0, NULL, CONFIG_ANY_TEXT)                       \
     X(SYSLOG_FACILITY, "syslog-facility", NULL, "local0",                                          \
       0, NULL, CONFIG_CHOICE_OF(syslog_facility))                                                  \
-    X(DIR, "dir", NULL, ".", CONFIG_PROTECTED, NULL, CONFIG_ANY_TEXT)                              \
+    X(DIR, "dir", NULL, ".",                                                                       \
+      CONFIG_PROTECTED | CONFIG_MACHINE | CONFIG_EXCLUSIVE, NULL, CONFIG_ANY_TEXT)                 \
     X(HZ, "hz", NULL, "10", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(INT32_MIN, INT32_MAX))         \
     X(DYNAMIC_HZ, "dynamic-hz", NULL, "yes",                                                       \
       CONFIG_MUTABLE, "each run of the periodic work is limited instead", CONFIG_YES_NO)           \
@@ -136,14 +143,16 @@
     X(IGNORE_WARNINGS, "ignore-warnings", NULL, "",                                                \
       CONFIG_MUTABLE, CONFIG_NOTE_SYSTEM, CONFIG_ANY_TEXT)                                         \
     X(IO_THREADS, "io-threads", NULL, "1",                                                         \
-      CONFIG_MUTABLE | CONFIG_AT_START, NULL, CONFIG_INTEGER_OF(1, IO_THREADS_MAX))                \
+      CONFIG_MUTABLE | CONFIG_AT_START | CONFIG_OWN, NULL, CONFIG_INTEGER_OF(1, IO_THREADS_MAX))   \
     X(IO_THREADS_DO_READS, "io-threads-do-reads", NULL, "no",                                      \
       CONFIG_MUTABLE, CONFIG_NOTE_THREADS, CONFIG_YES_NO)                                          \
     /* access */                                                                                   \
-    X(REQUIREPASS, "requirepass", NULL, "", CONFIG_MUTABLE | CONFIG_SECRET, NULL, CONFIG_ANY_TEXT) \
-    X(REQUIREPASS_FILE, "requirepass-file", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
-    X(USER, "user", NULL, "", CONFIG_FILE_ONLY | CONFIG_SECRET, NULL, CONFIG_LIST_OF(user))        \
-    X(ACLFILE, "aclfile", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                                      \
+    X(REQUIREPASS, "requirepass", NULL, "",                                                        \
+      CONFIG_MUTABLE | CONFIG_SECRET | CONFIG_OWN, NULL, CONFIG_ANY_TEXT)                          \
+    X(REQUIREPASS_FILE, "requirepass-file", NULL, "", CONFIG_OWN, NULL, CONFIG_ANY_TEXT)           \
+    X(USER, "user", NULL, "",                                                                      \
+      CONFIG_FILE_ONLY | CONFIG_SECRET | CONFIG_OWN, NULL, CONFIG_LIST_OF(user))                   \
+    X(ACLFILE, "aclfile", NULL, "", CONFIG_OWN, NULL, CONFIG_ANY_TEXT)                             \
     X(ACLLOG_MAX_LEN, "acllog-max-len", NULL, "128",                                               \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                                       \
     X(ACL_PUBSUB_DEFAULT, "acl-pubsub-default", NULL, "resetchannels",                             \
@@ -159,7 +168,8 @@
     SETTING(REDIS_COMPATIBILITY, NULL, "8", CONFIG_MUTABLE, CONFIG_CHOICE_OF(compatibility))       \
     SETTING(REPORTED_VERSION, NULL, "8.6.0", CONFIG_MUTABLE | CONFIG_RESTRICTS,                    \
       CONFIG_CHOICE_OF(version), .note = "redis-compatibility selects the version")                \
-    SETTING(MAXMEMORY, NULL, "0", CONFIG_MUTABLE | CONFIG_PER_NODE, CONFIG_AS_MEMORY)              \
+    SETTING(MAXMEMORY, NULL, "0",                                                                  \
+      CONFIG_MUTABLE | CONFIG_PER_NODE | CONFIG_DATA_ONLY, CONFIG_AS_MEMORY)                       \
     SETTING(MAXMEMORY_POLICY, NULL, NULL, CONFIG_MUTABLE, CONFIG_CHOICE_OF(eviction))              \
     SETTING(MAXMEMORY_SAMPLES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                      \
     X(MAXMEMORY_EVICTION_TENACITY, "maxmemory-eviction-tenacity", NULL, "10",                      \
@@ -281,13 +291,12 @@
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_CHOICE_OF(propagation))                      \
     /* the log and snapshots */                                                                    \
     X(APPENDONLY, "appendonly", NULL, "yes",                                                       \
-      CONFIG_MUTABLE | CONFIG_AT_START, NULL, CONFIG_YES_NO)                                       \
+      CONFIG_MUTABLE | CONFIG_AT_START | CONFIG_OWN, NULL, CONFIG_YES_NO)                          \
     X(APPENDFSYNC, "appendfsync", NULL, "always",                                                  \
       CONFIG_MUTABLE, "only raft-fsync decides whether a write is synced before its reply",        \
       CONFIG_CHOICE_OF(append_sync))                                                               \
-    X(APPENDFILENAME, "appendfilename", NULL, "appendonly.aof",                                    \
-      0, NULL, CONFIG_ANY_TEXT)                                                                    \
-    X(APPENDDIRNAME, "appenddirname", NULL, "appendonlydir", 0, NULL, CONFIG_ANY_TEXT)             \
+    X(APPENDFILENAME, "appendfilename", NULL, "appendonly.aof", CONFIG_OWN, NULL, CONFIG_ANY_TEXT) \
+    X(APPENDDIRNAME, "appenddirname", NULL, "appendonlydir", CONFIG_OWN, NULL, CONFIG_ANY_TEXT)    \
     X(NO_APPENDFSYNC_ON_REWRITE, "no-appendfsync-on-rewrite", NULL, "no",                          \
       CONFIG_MUTABLE, CONFIG_NOTE_LOG, CONFIG_YES_NO)                                              \
     X(AUTO_AOF_REWRITE_PERCENTAGE, "auto-aof-rewrite-percentage", NULL, "100",                     \
@@ -304,9 +313,9 @@
       CONFIG_MUTABLE, CONFIG_NOTE_LOG, CONFIG_YES_NO)                                              \
     X(AOF_DISABLE_AUTO_GC, "aof-disable-auto-gc", NULL, "no",                                      \
       CONFIG_MUTABLE, CONFIG_NOTE_LOG, CONFIG_YES_NO)                                              \
-    X(SAVE, "save", NULL, "", CONFIG_MUTABLE, NULL, CONFIG_LIST_OF(save))                          \
+    X(SAVE, "save", NULL, "", CONFIG_MUTABLE | CONFIG_DATA_ONLY, NULL, CONFIG_LIST_OF(save))       \
     X(DBFILENAME, "dbfilename", NULL, "dump.rdb",                                                  \
-      CONFIG_PROTECTED, NULL, CONFIG_ANY_TEXT)                                                     \
+      CONFIG_PROTECTED | CONFIG_MACHINE, NULL, CONFIG_ANY_TEXT)                                    \
     X(STOP_WRITES_ON_BGSAVE_ERROR, "stop-writes-on-bgsave-error", NULL, "yes",                     \
       CONFIG_MUTABLE, CONFIG_NOTE_SNAPSHOT, CONFIG_YES_NO)                                         \
     X(RDBCOMPRESSION, "rdbcompression", NULL, "yes", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)          \
@@ -327,7 +336,7 @@
       "2097152", CONFIG_MUTABLE | CONFIG_HIDDEN, "dumps are read in chunks of a fixed size",       \
       CONFIG_INTEGER_OF(1024, INT32_MAX))                                                          \
     /* replication of Redis's kind */                                                              \
-    X(REPLICAOF, "replicaof", "slaveof", "", 0, NULL, CONFIG_LIST_OF(replicaof))                   \
+    X(REPLICAOF, "replicaof", "slaveof", "", CONFIG_OWN, NULL, CONFIG_LIST_OF(replicaof))          \
     X(MASTERUSER, "masteruser", "primaryuser", "",                                                 \
       CONFIG_MUTABLE | CONFIG_SECRET, NULL, CONFIG_ANY_TEXT)                                       \
     X(MASTERAUTH, "masterauth", "primaryauth", "",                                                 \
@@ -338,12 +347,12 @@
     X(REPLICA_SERVE_STALE_DATA, "replica-serve-stale-data", "slave-serve-stale-data", "yes",       \
       CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                                         \
     X(REPLICA_PRIORITY, "replica-priority", "slave-priority", "100",                               \
-      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
+      CONFIG_MUTABLE | CONFIG_OWN, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                          \
     X(REPLICA_ANNOUNCED, "replica-announced", NULL, "yes", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)    \
     X(REPLICA_ANNOUNCE_IP, "replica-announce-ip", "slave-announce-ip", "",                         \
-      CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)                                                       \
+      CONFIG_MUTABLE | CONFIG_UNIQUE, NULL, CONFIG_ANY_TEXT)                                       \
     X(REPLICA_ANNOUNCE_PORT, "replica-announce-port", "slave-announce-port", "0",                  \
-      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
+      CONFIG_MUTABLE | CONFIG_OWN, NULL, CONFIG_INTEGER_OF(0, 65535))                              \
     X(REPLICA_IGNORE_MAXMEMORY, "replica-ignore-maxmemory", "slave-ignore-maxmemory", "yes",       \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
     X(REPLICA_IGNORE_DISK_WRITE_ERRORS, "replica-ignore-disk-write-errors", NULL, "no",            \
@@ -376,13 +385,13 @@
     X(MIN_REPLICAS_MAX_LAG, "min-replicas-max-lag", "min-slaves-max-lag", "10",                    \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
     /* Redis Cluster */                                                                            \
-    SETTING(CLUSTER_ENABLED, NULL, NULL, CONFIG_MUTABLE, CONFIG_YES_NO)                            \
+    SETTING(CLUSTER_ENABLED, NULL, NULL, CONFIG_MUTABLE | CONFIG_BEFORE_JOIN, CONFIG_YES_NO)       \
     SETTING(CLUSTER_MIGRATION_MAX_SLOT_SIZE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_MEMORY)         \
     SETTING(CLUSTER_MIGRATION_PACE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                 \
     SETTING(CLUSTER_REBALANCE, NULL, NULL, CONFIG_MUTABLE, CONFIG_CHOICE_OF(rebalance))            \
     SETTING(CLUSTER_SHARD_WIDE_NUMSUB, NULL, "no", CONFIG_MUTABLE, CONFIG_YES_NO)                  \
-    X(CLUSTER_SLOTS, "cluster-slots", NULL, "", 0, NULL, CONFIG_LIST_OF(slots))                    \
-    X(CLUSTER_MEET, "cluster-meet", NULL, "", 0, NULL, CONFIG_LIST_OF(meet))                       \
+    X(CLUSTER_SLOTS, "cluster-slots", NULL, "", CONFIG_OWN, NULL, CONFIG_LIST_OF(slots))           \
+    X(CLUSTER_MEET, "cluster-meet", NULL, "", CONFIG_OWN, NULL, CONFIG_LIST_OF(meet))              \
     X(CLUSTER_CONFIG_FILE, "cluster-config-file", NULL, "nodes.conf",                              \
       0, "the members are stored in the Raft log", CONFIG_ANY_TEXT)                                \
     X(CLUSTER_NODE_TIMEOUT, "cluster-node-timeout", NULL, "15000",                                 \
@@ -390,13 +399,13 @@
     X(CLUSTER_PORT, "cluster-port", NULL, "0",                                                     \
       CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, 65535))                            \
     X(CLUSTER_ANNOUNCE_IP, "cluster-announce-ip", NULL, "",                                        \
-      CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)                                                       \
+      CONFIG_MUTABLE | CONFIG_UNIQUE, NULL, CONFIG_ANY_TEXT)                                       \
     X(CLUSTER_ANNOUNCE_HOSTNAME, "cluster-announce-hostname", NULL, "",                            \
-      CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)                                                       \
+      CONFIG_MUTABLE | CONFIG_UNIQUE, NULL, CONFIG_ANY_TEXT)                                       \
     X(CLUSTER_ANNOUNCE_PORT, "cluster-announce-port", NULL, "0",                                   \
-      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
+      CONFIG_MUTABLE | CONFIG_OWN, NULL, CONFIG_INTEGER_OF(0, 65535))                              \
     X(CLUSTER_ANNOUNCE_TLS_PORT, "cluster-announce-tls-port", NULL, "0",                           \
-      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
+      CONFIG_MUTABLE | CONFIG_OWN, NULL, CONFIG_INTEGER_OF(0, 65535))                              \
     X(CLUSTER_ANNOUNCE_BUS_PORT, "cluster-announce-bus-port", NULL, "0",                           \
       CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, 65535))                            \
     X(CLUSTER_PREFERRED_ENDPOINT_TYPE, "cluster-preferred-endpoint-type", NULL, "ip",              \
@@ -420,16 +429,16 @@
     X(CLUSTER_LINK_SENDBUF_LIMIT, "cluster-link-sendbuf-limit", NULL, "0",                         \
       CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_MEMORY_OF(0, INT64_MAX))                         \
     X(CLUSTER_CLIENT_PORT, "cluster-client-port", NULL, "0",                                       \
-      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
+      CONFIG_MUTABLE | CONFIG_EXCLUSIVE | CONFIG_DATA_ONLY, NULL, CONFIG_INTEGER_OF(0, 65535))     \
     X(CLUSTER_CLIENT_TLS_PORT, "cluster-client-tls-port", NULL, "0",                               \
-      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
+      CONFIG_MUTABLE | CONFIG_EXCLUSIVE | CONFIG_DATA_ONLY, NULL, CONFIG_INTEGER_OF(0, 65535))     \
     /* standalone clients in cluster mode */                                                       \
     X(STANDALONE_PORT, "standalone-port", NULL, "0",                                               \
-      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
+      CONFIG_MUTABLE | CONFIG_EXCLUSIVE | CONFIG_DATA_ONLY, NULL, CONFIG_INTEGER_OF(0, 65535))     \
     X(STANDALONE_TLS_PORT, "standalone-tls-port", NULL, "0",                                       \
-      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
+      CONFIG_MUTABLE | CONFIG_EXCLUSIVE | CONFIG_DATA_ONLY, NULL, CONFIG_INTEGER_OF(0, 65535))     \
     X(STANDALONE_ANNOUNCE_PORT, "standalone-announce-port", NULL, "0",                             \
-      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
+      CONFIG_MUTABLE | CONFIG_OWN, NULL, CONFIG_INTEGER_OF(0, 65535))                              \
     X(PORT_MODE, "port-mode", NULL, "cluster", CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(port_mode))  \
     X(STANDALONE_PIPELINE_ORDER, "standalone-pipeline-order", NULL, "connection",                  \
       CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(pipeline_order))                                      \
@@ -440,44 +449,54 @@
     SETTING(STANDALONE_STRICT_SCRIPTS, NULL, "yes", CONFIG_MUTABLE | CONFIG_RESTRICTS,             \
       CONFIG_CHOICE_OF(strictness), .note = "scripts always follow the rules for several shards")  \
     /* Sentinel */                                                                                 \
-    X(SENTINEL_PORT, "sentinel-port", NULL, "0", 0, NULL, CONFIG_INTEGER_OF(0, 65535))             \
-    X(SENTINEL_TLS_PORT, "sentinel-tls-port", NULL, "0", 0, NULL, CONFIG_INTEGER_OF(0, 65535))     \
+    X(SENTINEL_PORT, "sentinel-port", NULL, "0",                                                   \
+      CONFIG_EXCLUSIVE, NULL, CONFIG_INTEGER_OF(0, 65535))                                         \
+    X(SENTINEL_TLS_PORT, "sentinel-tls-port", NULL, "0",                                           \
+      CONFIG_EXCLUSIVE, NULL, CONFIG_INTEGER_OF(0, 65535))                                         \
     X(SENTINEL_MASTER_NAME, "sentinel-master-name", NULL, "mymaster",                              \
-      0, NULL, CONFIG_LIST_OF(master_names))                                                       \
+      CONFIG_BEFORE_JOIN, NULL, CONFIG_LIST_OF(master_names))                                      \
     X(SENTINEL_REQUIREPASS, "sentinel-requirepass", NULL, "",                                      \
-      CONFIG_MUTABLE | CONFIG_SECRET, NULL, CONFIG_ANY_TEXT)                                       \
-    X(SENTINEL_REQUIREPASS_FILE, "sentinel-requirepass-file", NULL, "", 0, NULL, CONFIG_ANY_TEXT)  \
+      CONFIG_MUTABLE | CONFIG_SECRET | CONFIG_BEFORE_JOIN, NULL, CONFIG_ANY_TEXT)                  \
+    X(SENTINEL_REQUIREPASS_FILE, "sentinel-requirepass-file", NULL, "",                            \
+      CONFIG_BEFORE_JOIN, NULL, CONFIG_ANY_TEXT)                                                   \
     X(SENTINEL_ANNOUNCE_PORT, "sentinel-announce-port", NULL, "0",                                 \
-      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
+      CONFIG_MUTABLE | CONFIG_OWN, NULL, CONFIG_INTEGER_OF(0, 65535))                              \
     /* TLS */                                                                                      \
-    X(TLS_PORT, "tls-port", NULL, "0", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))          \
-    X(TLS_CLUSTER, "tls-cluster", NULL, "auto", CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(tls_links)) \
-    X(TLS_REPLICATION, "tls-replication", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)         \
+    X(TLS_PORT, "tls-port", NULL, "0",                                                             \
+      CONFIG_MUTABLE | CONFIG_MACHINE | CONFIG_EXCLUSIVE | CONFIG_LINKS, NULL,                     \
+      CONFIG_INTEGER_OF(0, 65535))                                                                 \
+    X(TLS_CLUSTER, "tls-cluster", NULL, "auto",                                                    \
+      CONFIG_MUTABLE | CONFIG_LINKS | CONFIG_BEFORE_JOIN, NULL, CONFIG_CHOICE_OF(tls_links))       \
+    X(TLS_REPLICATION, "tls-replication", NULL, "no",                                              \
+      CONFIG_MUTABLE | CONFIG_BEFORE_JOIN, NULL, CONFIG_YES_NO)                                    \
     X(TLS_CERT_FILE, "tls-cert-file", NULL, "",                                                    \
-      CONFIG_MUTABLE | CONFIG_CONTENTS, NULL, CONFIG_ANY_TEXT)                                     \
+      CONFIG_MUTABLE | CONFIG_CONTENTS | CONFIG_MACHINE | CONFIG_LINKS, NULL, CONFIG_ANY_TEXT)     \
     X(TLS_KEY_FILE, "tls-key-file", NULL, "",                                                      \
-      CONFIG_MUTABLE | CONFIG_CONTENTS, NULL, CONFIG_ANY_TEXT)                                     \
+      CONFIG_MUTABLE | CONFIG_CONTENTS | CONFIG_MACHINE | CONFIG_LINKS, NULL, CONFIG_ANY_TEXT)     \
     X(TLS_KEY_FILE_PASS, "tls-key-file-pass", NULL, "",                                            \
-      CONFIG_MUTABLE | CONFIG_SECRET, NULL, CONFIG_ANY_TEXT)                                       \
+      CONFIG_MUTABLE | CONFIG_SECRET | CONFIG_MACHINE | CONFIG_LINKS, NULL, CONFIG_ANY_TEXT)       \
     X(TLS_CLIENT_CERT_FILE, "tls-client-cert-file", NULL, "",                                      \
-      CONFIG_MUTABLE | CONFIG_CONTENTS, NULL, CONFIG_ANY_TEXT)                                     \
+      CONFIG_MUTABLE | CONFIG_CONTENTS | CONFIG_MACHINE | CONFIG_LINKS, NULL, CONFIG_ANY_TEXT)     \
     X(TLS_CLIENT_KEY_FILE, "tls-client-key-file", NULL, "",                                        \
-      CONFIG_MUTABLE | CONFIG_CONTENTS, NULL, CONFIG_ANY_TEXT)                                     \
+      CONFIG_MUTABLE | CONFIG_CONTENTS | CONFIG_MACHINE | CONFIG_LINKS, NULL, CONFIG_ANY_TEXT)     \
     X(TLS_CLIENT_KEY_FILE_PASS, "tls-client-key-file-pass", NULL, "",                              \
-      CONFIG_MUTABLE | CONFIG_SECRET, NULL, CONFIG_ANY_TEXT)                                       \
+      CONFIG_MUTABLE | CONFIG_SECRET | CONFIG_MACHINE | CONFIG_LINKS, NULL, CONFIG_ANY_TEXT)       \
     X(TLS_DH_PARAMS_FILE, "tls-dh-params-file", NULL, "",                                          \
-      CONFIG_MUTABLE | CONFIG_CONTENTS, NULL, CONFIG_ANY_TEXT)                                     \
+      CONFIG_MUTABLE | CONFIG_CONTENTS | CONFIG_MACHINE, NULL, CONFIG_ANY_TEXT)                    \
     X(TLS_CA_CERT_FILE, "tls-ca-cert-file", NULL, "",                                              \
-      CONFIG_MUTABLE | CONFIG_CONTENTS, NULL, CONFIG_ANY_TEXT)                                     \
+      CONFIG_MUTABLE | CONFIG_CONTENTS | CONFIG_MACHINE | CONFIG_LINKS, NULL, CONFIG_ANY_TEXT)     \
     X(TLS_CA_CERT_DIR, "tls-ca-cert-dir", NULL, "",                                                \
-      CONFIG_MUTABLE | CONFIG_CONTENTS, NULL, CONFIG_ANY_TEXT)                                     \
+      CONFIG_MUTABLE | CONFIG_CONTENTS | CONFIG_MACHINE | CONFIG_LINKS, NULL, CONFIG_ANY_TEXT)     \
     X(TLS_AUTH_CLIENTS_USER, "tls-auth-clients-user", NULL, "off",                                 \
-      CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(certified_user))                                      \
+      CONFIG_MUTABLE | CONFIG_BEFORE_JOIN, NULL, CONFIG_CHOICE_OF(certified_user))                 \
     X(TLS_AUTH_CLIENTS, "tls-auth-clients", NULL, "yes",                                           \
-      CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(tls_clients))                                         \
-    X(TLS_PROTOCOLS, "tls-protocols", NULL, "", CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)             \
-    X(TLS_CIPHERS, "tls-ciphers", NULL, "", CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)                 \
-    X(TLS_CIPHERSUITES, "tls-ciphersuites", NULL, "", CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)       \
+      CONFIG_MUTABLE | CONFIG_BEFORE_JOIN, NULL, CONFIG_CHOICE_OF(tls_clients))                    \
+    X(TLS_PROTOCOLS, "tls-protocols", NULL, "",                                                    \
+      CONFIG_MUTABLE | CONFIG_BEFORE_JOIN, NULL, CONFIG_ANY_TEXT)                                  \
+    X(TLS_CIPHERS, "tls-ciphers", NULL, "",                                                        \
+      CONFIG_MUTABLE | CONFIG_BEFORE_JOIN, NULL, CONFIG_ANY_TEXT)                                  \
+    X(TLS_CIPHERSUITES, "tls-ciphersuites", NULL, "",                                              \
+      CONFIG_MUTABLE | CONFIG_BEFORE_JOIN, NULL, CONFIG_ANY_TEXT)                                  \
     X(TLS_PREFER_SERVER_CIPHERS, "tls-prefer-server-ciphers", NULL, "no",                          \
       CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                                         \
     X(TLS_SESSION_CACHING, "tls-session-caching", NULL, "yes",                                     \
@@ -488,21 +507,24 @@
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
     CONFIG_NEWER_ROWS(X, SETTING)                                                                  \
     /* Hamok's own */                                                                              \
-    X(CLUSTER, "cluster", NULL, "", CONFIG_MUTABLE, NULL, CONFIG_LIST_OF(cluster))                 \
-    X(JOIN, "join", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                                            \
-    X(ANNOUNCE, "announce", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                                    \
+    X(CLUSTER, "cluster", NULL, "", CONFIG_MUTABLE | CONFIG_OWN, NULL, CONFIG_LIST_OF(cluster))    \
+    X(JOIN, "join", NULL, "", CONFIG_OWN, NULL, CONFIG_ANY_TEXT)                                   \
+    X(ANNOUNCE, "announce", NULL, "", CONFIG_OWN, NULL, CONFIG_ANY_TEXT)                           \
     X(ANNOUNCE_AS_MASTER, "announce-as-master", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)   \
-    X(RAFT_SECRET, "raft-secret", NULL, "", CONFIG_MUTABLE | CONFIG_SECRET, NULL, CONFIG_ANY_TEXT) \
-    X(RAFT_SECRET_FILE, "raft-secret-file", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
+    X(RAFT_SECRET, "raft-secret", NULL, "",                                                        \
+      CONFIG_MUTABLE | CONFIG_SECRET | CONFIG_BEFORE_JOIN, NULL, CONFIG_ANY_TEXT)                  \
+    X(RAFT_SECRET_FILE, "raft-secret-file", NULL, "", CONFIG_BEFORE_JOIN, NULL, CONFIG_ANY_TEXT)   \
     SETTING(RAFT_HEARTBEAT_INTERVAL, NULL, "50", CONFIG_MUTABLE, CONFIG_AS_INTEGER)                \
     SETTING(RAFT_ELECTION_TIMEOUT, NULL, "400", CONFIG_MUTABLE, CONFIG_AS_INTEGER)                 \
-    X(RAFT_ROLE, "raft-role", NULL, "data", 0, NULL, CONFIG_CHOICE_OF(role))                       \
-    X(RAFT_PRIORITY, "raft-priority", NULL, "1", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 1))    \
+    X(RAFT_ROLE, "raft-role", NULL, "data", CONFIG_OWN, NULL, CONFIG_CHOICE_OF(role))              \
+    X(RAFT_PRIORITY, "raft-priority", NULL, "1",                                                   \
+      CONFIG_MUTABLE | CONFIG_UNIQUE, NULL, CONFIG_INTEGER_OF(0, 1))                               \
     X(RAFT_REPLACE_LOST, "raft-replace-lost", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)     \
-    X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "25", 0, NULL, CONFIG_INTEGER_OF(24, 25))    \
-    X(LUA_ACCEPT_PROBE, "lua-accept-probe", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
+    X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "25",                                        \
+      CONFIG_OWN, NULL, CONFIG_INTEGER_OF(24, 25))                                                 \
+    X(LUA_ACCEPT_PROBE, "lua-accept-probe", NULL, "", CONFIG_OWN, NULL, CONFIG_ANY_TEXT)           \
     X(RAFT_READ_MODE, "raft-read-mode", NULL, "index", 0, NULL, CONFIG_CHOICE_OF(read_mode))       \
-    X(RAFT_LOG, "raft-log", NULL, "yes", 0, NULL, CONFIG_YES_NO)                                   \
+    X(RAFT_LOG, "raft-log", NULL, "yes", CONFIG_OWN, NULL, CONFIG_YES_NO)                          \
     X(RAFT_FSYNC, "raft-fsync", NULL, "yes", 0, NULL, CONFIG_YES_NO)                               \
     X(RAFT_INFLIGHT_BATCHES, "raft-inflight-batches", NULL, "1024",                                \
       0, NULL, CONFIG_INTEGER_OF(1, 1000000))                                                      \
@@ -518,20 +540,21 @@
     X(RAFT_OUTPUT_PAUSE, "raft-output-pause", NULL, "1mb",                                         \
       0, NULL, CONFIG_MEMORY_OF(1024, INT64_MAX))                                                  \
     X(MEMORY_LIMIT, "memory-limit", NULL, "0",                                                     \
-      CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_C(1) << 50))                                 \
+      CONFIG_MUTABLE | CONFIG_OWN | CONFIG_DATA_ONLY, NULL, CONFIG_MEMORY_OF(0, INT64_C(1) << 50)) \
     X(RAFT_LOG_MEMORY, "raft-log-memory", NULL, "64mb",                                            \
-      0, NULL, CONFIG_MEMORY_OF(1024 * 1024, INT64_MAX))                                           \
+      CONFIG_DATA_ONLY, NULL, CONFIG_MEMORY_OF(1024 * 1024, INT64_MAX))                            \
     X(RAFT_SNAPSHOT_LOG_MIN, "raft-snapshot-log-min", NULL, "48mb",                                \
       CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(1024, INT64_MAX))                                     \
     X(RAFT_SNAPSHOT_LOG_RATIO, "raft-snapshot-log-ratio", NULL, "100",                             \
-      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 1000000))                                         \
+      CONFIG_MUTABLE | CONFIG_DATA_ONLY, NULL, CONFIG_INTEGER_OF(0, 1000000))                      \
     X(RAFT_SNAPSHOT_REPLAY_TIME, "raft-snapshot-replay-time", NULL, "2000",                        \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 86400000))                                        \
     X(RAFT_SNAPSHOT_MEMORY, "raft-snapshot-memory", NULL, "32mb",                                  \
       CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(64 * 1024, INT64_MAX))                                \
-    X(RAFT_HISTORY, "raft-history", NULL, "0", CONFIG_MUTABLE, NULL, CONFIG_TEXT_OF(duration))     \
+    X(RAFT_HISTORY, "raft-history", NULL, "0",                                                     \
+      CONFIG_MUTABLE | CONFIG_DATA_ONLY, NULL, CONFIG_TEXT_OF(duration))                           \
     X(RAFT_HISTORY_MAX_SIZE, "raft-history-max-size", NULL, "10gb",                                \
-      CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                                        \
+      CONFIG_MUTABLE | CONFIG_DATA_ONLY, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                     \
     X(RAFT_LOG_RETAIN, "raft-log-retain", NULL, "24mb",                                            \
       CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))
 /* clang-format on */

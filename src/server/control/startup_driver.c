@@ -327,13 +327,29 @@ bool startup_driver_has_password_of_line(const struct server *server) {
 /* A removal of replicaof is not recorded, so the line is no edit if a chart restores the file after
  * a cut-over. Another value than the one written comes from an included file, and may be an edit.
  */
+static bool has_stored_source(const struct server *server, const struct config *reloaded) {
+    return has_dealt_with_source(server) && CONFIG_STRING(&server->config, REPLICAOF)[0] != '\0' &&
+           config_is_equal(&server->config, reloaded, CONFIG_REPLICAOF_ROW);
+}
+
 void startup_driver_note_rewrite(struct server *server, const struct config *reloaded) {
     struct startup_actions actions = {0};
     startup_note_rewrite(server->startup_driver->machine, reloaded, &actions);
-    actions.records_source = has_dealt_with_source(server) &&
-                             CONFIG_STRING(&server->config, REPLICAOF)[0] != '\0' &&
-                             config_is_equal(&server->config, reloaded, CONFIG_REPLICAOF_ROW);
+    actions.records_source = has_stored_source(server, reloaded);
     carry_out(server, &actions);
+}
+
+void startup_driver_note_items(struct server *server, const struct config_items *items,
+                               const struct config *reloaded, const struct log_arguments *users) {
+    struct startup_actions actions = {0};
+    startup_note_items(server->startup_driver->machine, items, reloaded, users, &actions);
+    actions.records_source =
+        items->has_row[CONFIG_REPLICAOF_ROW] && has_stored_source(server, reloaded);
+    carry_out(server, &actions);
+}
+
+const struct log_arguments *startup_driver_stored_users(const struct server *server) {
+    return startup_stored_users(server->startup_driver->machine);
 }
 
 static struct log_arguments read_acl_text(const struct server *server, struct bytes text) {

@@ -38,8 +38,11 @@ void startup_driver_defer_maxmemory(struct server *server, int64_t value, bool i
 void startup_driver_refresh_source(struct server *server);
 /* See startup_has_password_of_line(). */
 bool startup_driver_has_password_of_line(const struct server *server);
+const struct log_arguments *startup_driver_stored_users(const struct server *server);
 /* After CONFIG REWRITE, with what the next start would read; and with the text of the ACL file. */
 void startup_driver_note_rewrite(struct server *server, const struct config *reloaded);
+void startup_driver_note_items(struct server *server, const struct config_items *items,
+                               const struct config *reloaded, const struct log_arguments *users);
 void startup_driver_note_acl_save(struct server *server, struct bytes text);
 void startup_driver_note_acl_load(struct server *server, struct bytes text);
 /* Replies OK when such a note is durable. */

@@ -2,6 +2,7 @@
 #include "src/server/os/file_access.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -122,4 +123,16 @@ struct file_error file_replace_error(const char *path, const char *remedy) {
 
 struct file_error node_file_error(const char *name, const char *remedy) {
     return explain(name, USE_OF_NODE, remedy);
+}
+
+/* A rename needs write access to the directory, and fails if the file itself is mounted. */
+bool file_can_replace(const char *path) {
+    char directory[PATH_MAX];
+    struct statx status;
+    const char *slash = strrchr(path, '/');
+    snprintf(directory, sizeof(directory), "%.*s.", slash == NULL ? 0 : (int)(slash + 1 - path),
+             path);
+    bool is_mounted = statx(AT_FDCWD, path, 0, 0, &status) == 0 &&
+                      (status.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+    return !is_mounted && access(directory, W_OK | X_OK) == 0;
 }

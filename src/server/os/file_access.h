@@ -8,6 +8,8 @@
 bool file_may_exist(const char *path);
 
 bool file_is_denial(int error_number);
+/* Whether text_file_replace() can be expected to succeed. */
+bool file_can_replace(const char *path);
 
 struct file_error {
     char text[1024];

@@ -113,6 +113,42 @@ void configured_take_rewrite(struct configured *files, const struct config *writ
     if (!files->has_acl_file) take_written_users(files, written, reloaded);
 }
 
+static void take_lines(struct log_arguments *lines, const struct config_items *items,
+                       const struct log_arguments *newer) {
+    struct log_arguments merged = {0};
+    for (uint32_t i = 0; i < lines->count; i++)
+        if (!config_items_have_user(items, user_line_name(lines->args[i])))
+            log_arguments_add(&merged, lines->args[i]);
+    for (uint32_t i = 0; i < newer->count; i++)
+        if (config_items_have_user(items, user_line_name(newer->args[i])))
+            log_arguments_add(&merged, newer->args[i]);
+    log_arguments_end(&merged);
+    log_arguments_clear(lines);
+    *lines = merged;
+}
+
+void configured_take_items(struct configured *files, const struct config_items *items,
+                           const struct config *reloaded, const struct log_arguments *users) {
+    struct configured next = {0};
+    memcpy(next.password, files->password, sizeof(next.password));
+    configured_set_directives(&next, reloaded);
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        if (!items->has_row[id]) continue;
+        files->values[id] = next.values[id];
+        files->is_given[id] = next.is_given[id];
+        files->overridden[id] = next.overridden[id];
+    }
+    if (items->has_row[CONFIG_ENABLED_MODULES_ROW])
+        files->only_adds_modules = next.only_adds_modules;
+    if (items->has_row[CONFIG_REPLICAOF_ROW]) files->has_source = next.has_source;
+    if (items->has_row[CONFIG_ACL_PUBSUB_DEFAULT_ROW]) files->all_channels = next.all_channels;
+    if (items->has_row[CONFIG_REQUIREPASS_ROW])
+        memcpy(files->password, next.password, sizeof(files->password));
+    take_lines(&files->users, items, users);
+    take_lines(&files->user_lines, items, &next.user_lines);
+    configured_clear(&next);
+}
+
 struct bytes configured_password(const struct configured *files) {
     return bytes_of(files->password, files->password[0] != '\0' ? sizeof(files->password) : 0);
 }

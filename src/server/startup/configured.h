@@ -40,6 +40,10 @@ void configured_set_users(struct configured *files, const struct log_arguments *
  * did not write stays as it was: it comes from an included file, and may be an edit. */
 void configured_take_rewrite(struct configured *files, const struct config *written,
                              const struct config *reloaded);
+/* After CONFIG STORE: takes only these items, so that the edits of all others stay edits. `users`
+ * are those of the files, which may have an aclfile. */
+void configured_take_items(struct configured *files, const struct config_items *items,
+                           const struct config *reloaded, const struct log_arguments *users);
 
 struct bytes configured_password(const struct configured *files); /* its digest, or empty */
 const struct bytes *configured_line(const struct configured *files,

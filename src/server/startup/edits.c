@@ -565,6 +565,18 @@ void startup_note_rewrite(struct startup *startup, const struct config *config,
     note_files(startup, true, actions);
 }
 
+void startup_note_items(struct startup *startup, const struct config_items *items,
+                        const struct config *config, const struct log_arguments *users,
+                        struct startup_actions *actions) {
+    configured_take_items(&startup->files, items, config, users);
+    startup->status.configured_maxmemory = startup->files.values[CONFIG_MAXMEMORY_ROW];
+    note_files(startup, true, actions);
+}
+
+const struct log_arguments *startup_stored_users(const struct startup *startup) {
+    return &startup->files.users;
+}
+
 void startup_note_acl_save(struct startup *startup, const struct log_arguments *users,
                            struct startup_actions *actions) {
     note_users(startup, users, true, actions);

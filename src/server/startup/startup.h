@@ -142,6 +142,9 @@ enum startup_verdict startup_admit(const struct startup *startup, const struct s
  * none. */
 bool startup_has_password_of_line(const struct startup *startup, struct storages *storages);
 
+/* "name rule …" for each user of the files, as this node last read or wrote them. */
+const struct log_arguments *startup_stored_users(const struct startup *startup);
+
 /* For a CONFIG SET that cannot enter the log now; MAXMEMORY_UNSET withdraws it. `is_authorized` is
  * false if this node may have admitted the client by outdated users. */
 void startup_defer_maxmemory(struct startup *startup, const struct startup_facts *facts,
@@ -151,6 +154,10 @@ void startup_defer_maxmemory(struct startup *startup, const struct startup_facts
  * start would read, and `users` are the lines of the ACL file. */
 void startup_note_rewrite(struct startup *startup, const struct config *config,
                           struct startup_actions *actions);
+/* The same for only these items. `users` come from `config` or from its ACL file. */
+void startup_note_items(struct startup *startup, const struct config_items *items,
+                        const struct config *config, const struct log_arguments *users,
+                        struct startup_actions *actions);
 void startup_note_acl_save(struct startup *startup, const struct log_arguments *users,
                            struct startup_actions *actions);
 /* This one counts only once the cluster has these users. */

@@ -1,14 +1,13 @@
 /* volumes.c: see volumes.h. */
 #include "src/server/state/volumes.h"
 
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/server/os/file_access.h"
 #include "src/server/os/file_job.h"
 
 struct volumes {
@@ -22,16 +21,6 @@ struct volumes {
     struct volume_facts measured;
 };
 
-/* A rename needs write access to the directory, and fails if the file itself is mounted. */
-static bool can_replace(const char *path) {
-    char directory[PATH_MAX];
-    struct statx status;
-    snprintf(directory, sizeof(directory), "%.*s", (int)(strrchr(path, '/') + 1 - path), path);
-    bool is_mounted = statx(AT_FDCWD, path, 0, 0, &status) == 0 &&
-                      (status.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
-    return !is_mounted && access(directory, W_OK | X_OK) == 0;
-}
-
 static void measure(void *context) {
     struct volumes *volumes = context;
     struct statvfs volume;
@@ -40,7 +29,7 @@ static void measure(void *context) {
             (struct volume_space){.free_bytes = (uint64_t)volume.f_bavail * volume.f_frsize,
                                   .size_bytes = (uint64_t)volume.f_blocks * volume.f_frsize};
     volumes->measured.is_config_writable =
-        volumes->config_path[0] == '/' && can_replace(volumes->config_path);
+        volumes->config_path[0] == '/' && file_can_replace(volumes->config_path);
 }
 
 /* Without a thread, the previous measurement stays. */

@@ -174,6 +174,21 @@ static void note_substitutes(struct rights *rights) {
     }
 }
 
+/* Node-local commands that need the permission for an older command, so an upgrade gives no user
+ * anything. They also run below their level, where no rule can name them. */
+static void note_local_commands(struct rights *rights) {
+    static const struct {
+        const char *name, *older;
+    } rows[] = {{"config|check", "config|rewrite"},
+                {"config|export", "config|get"},
+                {"config|store", "config|rewrite"}};
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        const struct command *command = command_find(rights->registry, bytes_of_text(rows[i].name));
+        if (command != NULL)
+            rights->of[command->id].counts_as = rights_find(rights, bytes_of_text(rows[i].older));
+    }
+}
+
 /* The rules for a search command also decide about the forms in which Redis replicates it, with and
  * without a leading underscore. */
 static void note_replicated_forms(struct rights *rights) {
@@ -267,6 +282,7 @@ struct rights *rights_create_at(const struct command_registry *registry, uint32_
     note_containers(rights);
     note_categories(rights);
     note_substitutes(rights);
+    note_local_commands(rights);
     if (level >= LEVEL_OF_SEARCH) note_replicated_forms(rights);
     if (level >= LEVEL_OF_INDIRECT_ACCESS) note_indirect_access(rights);
     if (level >= LEVEL_OF_IMPLIED_RIGHTS) note_implied_rights(rights);

@@ -143,6 +143,8 @@ def test_machine_is_replaced_after_interrupted_changes():
     setup.run("add", "a.example", "--replace", "a.example", "--timeout=0")
     setup.start("a.example")
     succeed(setup, "add", "a.example", "--replace", "a.example")
+    expect(state("a.example"), ("-+", "77"), "the new machine")
+    succeed(setup, "set", "timeout", "77")
     restart(setup.nodes.values())
     setup.await_health("healthy")
     expect([state(host) for host in ("a.example", "b.example")], [("-+", "77")] * 2, "the logins and the setting")

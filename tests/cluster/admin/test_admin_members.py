@@ -1,5 +1,4 @@
 """hamok add and remove on real nodes."""
-import contextlib
 import glob
 import itertools
 import os
@@ -13,33 +12,11 @@ import pytest
 
 from harness import build, nodes, scope, web
 from harness.admin import PROGRAM, Admin, SetUp, enter_network
+from harness.admin_steps import adding, start_from_file
 from harness.checks import check, expect
 from harness.config_files import use_file, with_files
 from harness.process import Process
 from harness.waits import await_fact
-
-
-@contextlib.contextmanager
-def adding(admin, *words):
-    """The block runs once the command waits for the node. It gets a function that reads up to a text."""
-    with subprocess.Popen([PROGRAM, *admin.target, "add", "--timeout=60", *words], cwd=admin.directory, text=True,
-                          env=admin.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
-        lines = []
-
-        def read(text):
-            for line in process.stdout:
-                print(line, end="")
-                lines.append(line)
-                if text and text in line:
-                    break
-            check(text in "".join(lines), lines)
-            return "".join(lines)
-        try:
-            read("Waiting for")
-            yield read
-            check(not re.search("redis-cli|differs", read("")) and process.wait() == 0, lines)
-        finally:
-            process.kill()
 
 
 def expect_run(admin, status, text, *words):
@@ -60,15 +37,6 @@ def expect_members(setup, letters):
     expect([pathlib.Path(path).parent.name for path in copies], hosts, "the folders")
     for path in copies + [setup.nodes[host].command[1] for host in hosts]:
         expect(listed(path), [f"{host}:6379" for host in hosts], path)
-
-
-def start_from_file(admin, port):
-    directory = scope.directory()
-    path = shutil.copy(f"{admin.directory}/hamok-127.0.0.1-{port}.conf", directory)
-    node = nodes.Node(build.SERVER, port, directory + "/data", [])
-    node.command.insert(1, path)
-    node.start()
-    return node
 
 
 @pytest.mark.smoke

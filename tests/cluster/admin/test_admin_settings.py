@@ -10,39 +10,12 @@ import pytest
 
 from harness import build, nodes, scope, shards
 from harness.admin import PROGRAM, Admin, SetUp, enter_network
+from harness.admin_steps import accepted, refuse, start, succeed, values
 from harness.checks import check, expect
 from harness.config_files import use_file, with_files
 from harness.connection import Connection, is_listening
 from harness.process import suspend
 from harness.waits import await_fact, wait_until
-
-
-def succeed(admin, *words, stdin=""):
-    done = admin.run(*words, stdin=stdin.encode())
-    check(done.returncode == 0, done)
-    return done.stdout
-
-
-def refuse(admin, reason, *words, stdin=""):
-    done = admin.run(*words, stdin=stdin.encode())
-    check(done.returncode in (1, 2) and reason in done.stderr and "Next: " in done.stderr, done)
-    check("hidden" not in done.stdout + done.stderr, done)
-
-
-def values(members, name):
-    return [node.do("CONFIG", "GET", name)[1] for node in members]
-
-
-def accepted(node, user, *passwords):
-    return [password for password in passwords if node.do("AUTH", user, password) == "+OK"]
-
-
-def start(members):
-    """Starts or restarts nodes, which may need a password."""
-    for node in members:
-        node.kill()
-        node.start()
-    wait_until(lambda: all(node.has_logged_ready() for node in members), "the nodes serve", members)
 
 
 def findings(admin):

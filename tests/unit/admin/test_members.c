@@ -88,17 +88,3 @@ Test(members, resolves_hosts) {
         if (is_valid) cr_expect_str_eq(address_text(&address).text, cases[i][1]);
     }
 }
-
-Test(members, shares_only_settings_that_suit_any_machine) {
-    static const char *const shared[] = {"timeout",        "maxmemory-clients",  "masterauth",
-                                         "port-mode",      "announce-as-master", "raft-history",
-                                         "tls-replication"};
-    static const char *const own[] = {"bind",          "tls-key-file-pass", "maxmemory",
-                                      "requirepass",   "replica-priority",  "cluster-announce-ip",
-                                      "sentinel-port", "logfile",           "min-slaves-to-write"};
-    for (size_t i = 0; i < COUNT_OF(shared); i++)
-        cr_expect(members_share_setting(shared[i], false), "%s", shared[i]);
-    for (size_t i = 0; i < COUNT_OF(own); i++)
-        cr_expect(!members_share_setting(own[i], false), "%s", own[i]);
-    cr_expect(!members_share_setting("raft-snapshot-log-ratio", true));
-}

@@ -1,7 +1,7 @@
-/* test_settings.c: the decisions of `hamok set` and `hamok password`, and their edits of files. */
+/* test_settings.c: the decisions of `hamok password`, and the settings for a new member. */
 #include <criterion/criterion.h>
 
-#include "src/admin/core/directives.h"
+#include "src/admin/core/exports.h"
 #include "src/admin/core/password_step.h"
 #include "src/admin/core/text.h"
 
@@ -43,13 +43,29 @@ Test(admin_settings, chooses_the_step_for_a_password) {
     }
 }
 
-Test(admin_settings, refuses_only_dangerous_directives) {
-    static const char *const refused[] = {"RequirePass",     "tls-port",          "tls-cert-file",
-                                          "tls-ca-cert-dir", "tls-key-file-pass", "raft-priority"};
-    static const char *const allowed[] = {"maxmemory",        "standalone-port", "tls-protocols",
-                                          "tls-auth-clients", "cluster-enabled", "masterauth"};
-    for (size_t i = 0; i < COUNT_OF(refused); i++)
-        cr_expect_not_null(directive_rule(refused[i])->refusal, "%s", refused[i]);
-    for (size_t i = 0; i < COUNT_OF(allowed); i++)
-        cr_expect_null(directive_rule(allowed[i])->refusal, "%s", allowed[i]);
+static const struct {
+    const char *name, *flags, *first, *second, *lines;
+    enum agreement agreement;
+} choices[] = {
+    {"hz", "exported", "hz 1\nhz-2 3\n", "port 1\nHZ \"1\"\n", "hz 1\n", EXPORTS_AGREE},
+    {"hz", "exported", "", "", "", EXPORTS_AGREE},
+    {"save", "exported", "save 1 1\nsave 2 2\n", "save 1 1\n", "", EXPORTS_DISPUTED},
+    {"hz", "exported machines", "", "hz 1\n", "", EXPORTS_DISPUTED},
+    {"dir", "exported machine", "dir \"a b\"\n", "dir longer\n", "dir \"a b\"\n", EXPORTS_CHOSEN},
+    {"protected-mode", "before-join", "", "protected-mode no\n", "", EXPORTS_CHOSEN},
+    {"rename-command", "before-join", "", "rename-command a \"\"\n", "rename-command a \"\"\n",
+     EXPORTS_CHOSEN},
+};
+
+Test(admin_settings, chooses_the_lines_for_a_new_member) {
+    for (size_t i = 0; i < COUNT_OF(choices); i++) {
+        const struct bytes exports[] = {bytes_of_text(choices[i].first),
+                                        bytes_of_text(choices[i].second)};
+        struct directive directive = {choices[i].name, choices[i].flags};
+        struct buffer lines = {0};
+        cr_expect_eq(exports_choose(exports, 2, &directive, &lines), choices[i].agreement, "%zu",
+                     i);
+        cr_expect(text_is(buffer_bytes(&lines), choices[i].lines), "%zu: %.*s", i, SPAN(lines));
+        buffer_clear(&lines);
+    }
 }

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "src/server/config/config_lines.h"
+#include "src/server/config/config_loss.h"
 #include "storages/core/structures/setting_rows.h"
 
 static struct config config;
@@ -403,4 +404,129 @@ Test(config, rewrites_its_file_and_keeps_what_people_wrote, .init = begin, .fini
     buffer_clear(&error);
     buffer_clear(&out);
     buffer_clear(&again);
+}
+
+/* Leaves `config` at its defaults. */
+static struct config take_config(const char *text) {
+    struct buffer error = {0};
+    config.system_memory = 1000 << 20;
+    cr_assert_str_eq(read_text(text, &error), "", "%s", text);
+    struct config taken = config;
+    config_init(&config);
+    buffer_clear(&error);
+    return taken;
+}
+
+static const struct {
+    const char *old, *running, *name, *user, *new;
+} stored_items[] = {
+    {"# a\nhz 5\nTIMEOUT 1\nhz 6\ntimeout 2\n", "timeout 3", "timeout", "",
+     "# a\nhz 5\ntimeout 3\nhz 6\n"},
+    {"maxmemory 1gb\n", "maxmemory 1024mb", "maxmemory", "", "maxmemory 1gb\n"},
+    {"timeout 1\ninclude a\nhz 5\n", "timeout 0", "timeout", "", "include a\nhz 5\ntimeout 0\n"},
+    {"hz 5\n", "timeout 0", "timeout", "", "hz 5\n"},
+    {"slave-priority 1\n", "replica-priority 2", "replica-priority", "", "replica-priority 2\n"},
+    {"save 1 1\nhz 5\nsave 2 2\n", "save 3 3 4 4", "save", "", "save 3 3\nsave 4 4\nhz 5\n"},
+    {"", "save \"\"", "save", "", "save \"\"\n"},
+    {"appendonly no\n", "appendonly yes", "appendonly", "", ""},
+    {"raft-secret-file a\n", "raft-secret-file a", "raft-secret", "", "raft-secret-file a\n"},
+    {"cluster b:1,a:1\n", "cluster a:1,b:1", "cluster", "", "cluster b:1,a:1\n"},
+    {"user a off\nuser ab off\n", "user a on\nuser ab on\nuser c on", "hz", "a",
+     "user a on\nuser ab off\n"},
+    {"user a off\nuser b off\n", "user c on", "hz", "a", "user b off\n"},
+    {"user a off\ninclude b\n", "user a on", "hz", "a", "include b\nuser a on\n"},
+    {"user a off\nhz 5\nuser b off\n", "user a on\nuser c on", "user", "",
+     "user a on\nhz 5\nuser c on\n"},
+};
+
+Test(config, stores_only_the_named_items, .init = begin, .fini = end) {
+    for (size_t i = 0; i < COUNT_OF(stored_items); i++) {
+        struct config files = take_config(stored_items[i].old);
+        struct config running = take_config(stored_items[i].running);
+        struct config_items items = {0};
+        struct buffer out = {0};
+        items.has_row[config_find(bytes_of_text(stored_items[i].name))] = true;
+        if (stored_items[i].user[0] != '\0')
+            config_items_add_user(&items, bytes_of_text(stored_items[i].user));
+        config_rewrite_items(&running, &items, &files, bytes_of_text(stored_items[i].old), &out);
+        cr_expect_str_eq(text_of(&out), stored_items[i].new, "row %zu: %s", i, out.data);
+        buffer_clear(&out);
+        buffer_clear(&items.users);
+        config_clear(&files);
+        config_clear(&running);
+    }
+}
+
+Test(config, exports_no_users_and_no_secrets_of_files, .init = begin, .fini = end) {
+    struct config running = take_config(
+        "rename-command keys \"\"\nrequirepass a\nuser b on\naclfile c\nmaxmemory-policy "
+        "allkeys-lru\nannounce d:1\nraft-priority 0\nmasterauth-file e\nraft-secret \"f g\"\nhz "
+        "10\n"
+        "timeout 5\nmaxmemory 70%\ncluster-enabled yes\ncluster-meet h:1\nactivedefrag yes\n");
+    struct buffer out = {0};
+    cr_assert(config_assign(&running, CONFIG_MASTERAUTH_ROW, CONFIG_FROM_CLIENT, &BYTES("read"), 1,
+                            &out));
+    config_export(&running, &out);
+    cr_expect_str_eq(text_of(&out),
+                     "timeout 5\nmaxmemory 70%\nmasterauth-file e\ncluster-enabled yes\n"
+                     "raft-secret \"f g\"\nrename-command keys \"\"\n",
+                     "%s", out.data);
+    buffer_clear(&out);
+    config_clear(&running);
+}
+
+/* The node has 100 MB of data, 50 MB of history from two hours, and two replicas. */
+static const struct {
+    const char *now, *name, *value, *loss;
+} losses[] = {
+    {"", "maxmemory", "80", "add a unit, as in 80% or 80mb"},
+    {"", "maxmemory", "4096", "as in 4096mb"},
+    {"", "maxmemory-clients", "5", "5% or 5mb"},
+    {"", "maxmemory-clients", "5%", ""},
+    {"", "raft-history-max-size", "10", "as in 10mb"},
+    {"", "maxmemory", "80%", ""},
+    {"", "maxmemory", "101mb", ""},
+    {"maxmemory 50mb", "maxmemory", "0", ""},
+    {"maxmemory 50mb", "maxmemory", "60mb", ""},
+    {"", "maxmemory", "8%", "refuse writes"},
+    {"maxmemory 1gb\nmaxmemory-policy allkeys-lru", "maxmemory", "99mb", "would evict keys,"},
+    {"maxmemory-policy volatile-ttl", "maxmemory", "99mb", "have an expiry"},
+    {"maxmemory 50%", "memory-limit", "150mb", "refuse writes"},
+    {"maxmemory 50%", "memory-limit", "500mb", ""},
+    {"", "maxmemory-policy", "allkeys-lru", ""},
+    {"maxmemory 200mb", "maxmemory-policy", "allkeys-lru", ""},
+    {"maxmemory 90mb", "maxmemory-policy", "allkeys-lru", "evict keys"},
+    {"maxmemory 90mb\nmaxmemory-policy volatile-lru", "maxmemory-policy", "allkeys-lru", "evict"},
+    {"maxmemory 101mb\nmaxmemory-policy allkeys-lru", "maxmemory-policy", "allkeys-lfu", ""},
+    {"maxmemory 101mb\nmaxmemory-policy allkeys-lru", "maxmemory-policy", "noeviction", "refuse"},
+    {"raft-history 24h", "raft-history", "3h", ""},
+    {"raft-history 1h", "raft-history", "90m", ""},
+    {"raft-history 24h", "raft-history", "48", "older than 48"},
+    {"raft-history 24h", "raft-history", "0", "whole history"},
+    {"", "raft-history", "1h", "older than 1h"},
+    {"", "raft-history-max-size", "60mb", ""},
+    {"", "raft-history-max-size", "40mb", "oldest part"},
+    {"", "min-replicas-to-write", "2", ""},
+    {"min-replicas-to-write 4", "min-replicas-to-write", "3", ""},
+    {"", "min-replicas-to-write", "3", "refuse writes"},
+    {"", "timeout", "1", ""},
+};
+
+Test(config, describes_what_a_value_would_lose, .init = begin, .fini = end) {
+    const struct config_usage usage = {100 << 20, false, true, 50 << 20, 7200 * 1000, 2};
+    for (size_t i = 0; i < COUNT_OF(losses); i++) {
+        struct config now = take_config(losses[i].now), wanted = take_config(losses[i].now);
+        enum config_id id = config_find(bytes_of_text(losses[i].name));
+        struct bytes value = bytes_of_text(losses[i].value);
+        struct buffer out = {0};
+        cr_assert(config_assign(&wanted, id, CONFIG_FROM_CLIENT, &value, 1, &out));
+        config_describe_absurdity(&wanted, id, &out);
+        if (out.size == 0) config_describe_loss(&now, &wanted, id, &usage, &out);
+        cr_expect(strstr(text_of(&out), losses[i].loss) != NULL &&
+                      (out.size == 0) == (losses[i].loss[0] == '\0'),
+                  "row %zu: %s", i, out.data);
+        buffer_clear(&out);
+        config_clear(&now);
+        config_clear(&wanted);
+    }
 }

@@ -21,6 +21,7 @@
 #include "src/server/state/process_memory.h"
 #include "src/server/state/volumes.h"
 #include "storages/core/structures/restore_state.h"
+#include "storages/core/structures/settings.h"
 #include "storages/generic/eviction.h"
 #include "storages/shards/balancing/balance_view.h"
 
@@ -315,7 +316,7 @@ static void observe_maxmemory(struct look *look) {
     uint64_t used = server_counted_memory(server);
     own(look, HEALTH_LIMIT_EXCEEDED, server->has_chosen_limit && server->uses_legacy_limit);
     if (max == 0 || used <= max - max / 10) return;
-    bool evicts = eviction_is_enabled(look->storages);
+    bool evicts = storages_settings(look->storages)->maxmemory_policy != EVICT_NOTHING;
     if (evicts && eviction_has_candidate(look->storages))
         own(look, HEALTH_MAXMEMORY_IGNORED, used > max + max / 4 + SLACK_BYTES);
     else

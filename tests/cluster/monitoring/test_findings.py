@@ -51,6 +51,8 @@ def test_cache():
         number = 0
         while client.do("SET", f"kept{number}", VALUE) == "+OK":
             number += 1
+        expect(client.ask("CONFIG SET maxmemory 15mb"), "+OK", "no released buffer makes room again")
+        check(client.ask("SET small 1").startswith("-OOM"), "every write is refused")
         web.await_finding(node, "maxmemory-reached", "no-writes", "no key to evict")
         expect(client.ask("CONFIG SET maxmemory-policy allkeys-lru"), "+OK", "the advice")
         web.await_finding(node, "healthy")
@@ -92,7 +94,10 @@ def test_source_and_restore():
     with web.cluster(build.SERVER, 1) as (node,), Connection(node) as client:
         with nodes.RedisServer("repl-diskless-sync-delay 0") as redis:
             expect(client.do("REPLICAOF", *redis.address), "+OK", "REPLICAOF")
+            expect(Connection(redis).do("SET", "cached", VALUE * 10), "+OK", "a key that could be evicted")
+            expect(client.ask("CONFIG SET maxmemory 1mb maxmemory-policy allkeys-lru"), "+OK", "a full cache")
             web.await_finding(node, "following", "following")
+            expect(client.ask("CONFIG SET maxmemory 0"), "+OK", "no limit")
         web.await_finding(node, "source-down", "no-writes")
         expect(client.ask("REPLICAOF NO ONE"), "+OK", "the end of following")
 

@@ -75,10 +75,13 @@ def restore_in_cluster_mode(dump, keys):
         expect([node.do("DBSIZE"), node.do("SAVE")], [keys, "+OK"], "its keys, and a new dump")
         node.kill()
 
-    (node,) = cluster_with(dump, *CLUSTER_MODE, "--cluster-slots", "0-8191").nodes
-    node.start()
-    await_log(node, "Ready to accept connections")
-    check(ONE_SHARD not in node.log(), "no warning if the group claims the file's slots")
+    for is_as_in_the_chart in (False, True):
+        (node,) = cluster_with(dump, *CLUSTER_MODE, "--cluster-slots", "0-16383").nodes
+        node.command += ["--cluster-meet", "%s:%d" % node.address] * is_as_in_the_chart
+        node.start()
+        await_log(node, "Ready to accept connections")
+        check(ONE_SHARD not in node.log(), "no warning if the group claims the file's slots")
+        node.kill()
 
 
 def test_save():

@@ -131,7 +131,9 @@ static _Noreturn void roll_back(const char *cause) {
 static void check_cluster(struct bytes facts) {
     struct restore_obstacle obstacle;
     if (restore_find_obstacle(&restore.view, restore.info, facts, &obstacle))
-        fail(obstacle.next, "%s", obstacle.text);
+        fail(formatted("%s%s", obstacle.next,
+                       obstacle.command == NULL ? "" : HAMOK(obstacle.command)),
+             "%s", obstacle.text);
 }
 
 /* `usual` is for a user who may not run CONFIG GET. */

@@ -12,6 +12,7 @@ static bool refuse(struct restore_obstacle *obstacle, const char *next, const ch
     vsnprintf(obstacle->text, sizeof(obstacle->text), format, arguments);
     va_end(arguments);
     obstacle->next = next;
+    obstacle->command = NULL;
     return true;
 }
 
@@ -59,9 +60,11 @@ bool restore_find_obstacle(const struct view *view, struct bytes info, struct by
             "follow \"Restore a cluster\" in operate/backup-and-restore.md of the manual, or "
             "for several shards \"Restore all shards\" in operate/shards.md",
             "in cluster mode, only an offline restore is possible");
-    if (source.size > 0 && !text_is(source, "none"))
-        return refuse(obstacle, "end that first with hamok cut-over",
-                      "the cluster follows a Redis, which owns its data");
+    if (source.size > 0 && !text_is(source, "none")) {
+        *obstacle = (struct restore_obstacle){"the cluster follows a Redis, which owns its data",
+                                              "run first: ", "cut-over"};
+        return true;
+    }
     if (text_is(text_field(facts, "one_shard"), "yes"))
         return refuse(obstacle, "merge the shards' files: hamok-server --merge-dumps OUT IN...",
                       "the file has the keys of only one shard");

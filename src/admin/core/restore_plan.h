@@ -12,6 +12,7 @@ static inline long long megabytes(int64_t bytes) {
 struct restore_obstacle {
     char text[400];
     const char *next;
+    const char *command; /* of hamok, which completes `next`; or NULL */
 };
 
 /* Why the cluster cannot take a file of which `facts` is the output of --check-dump. With empty

@@ -13,7 +13,7 @@ static const char *next_step;
 static const char *volatile last_words, *volatile own_folder, *volatile needless_file;
 
 static void clean_up(void) {
-    backup_abandon();
+    backup_abandon(); // NOLINT(bugprone-signal-handler): it is made for a signal handler
     if (needless_file != NULL) unlink(needless_file);
     if (own_folder != NULL) rmdir(own_folder);
 }

@@ -226,9 +226,11 @@ static enum history_mode wanted_mode(struct history *history, int64_t duration_m
     bool is_first = !history->has_looked && has_files, was_held = false;
     history->has_looked = true;
     if (is_first) {
-        set_hold(history, restore_hold_load());
-        history->restore_id = history->stored_hold_index = history->hold_index;
-        was_held = history->hold_index != 0;
+        struct restore_hold hold = restore_hold_load();
+        set_hold(history, hold);
+        history->restore_id = hold.index;
+        history->stored_hold_index = hold.index;
+        was_held = hold.index != 0;
     }
     if (has_files) update_hold(history, duration_ms == 0);
     if (duration_ms > 0) return HISTORY_ON;

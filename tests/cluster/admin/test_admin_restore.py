@@ -84,7 +84,8 @@ def reading(node):
 @pytest.mark.smoke
 def test_restore_and_undo(node, dump):
     admin = Admin.of([node])
-    expect_run(admin.run("restore", dump), 1, f"has {KEYS} keys", "from Redis 7.", "The cluster's 1 keys will be", "--yes")
+    expect_run(admin.run("restore", dump), 1, f"has {KEYS} keys", "from Redis 7.", "The cluster's 1 keys will be",
+               "--yes")
     expect(os.listdir(admin.directory), [], "the files after a refusal")
     expect_run(admin.run("restore", "-", "--yes", stdin=dump.read_bytes()), 0, "To undo it", MODULE_ADVICE)
     (safety,) = safety_backups(admin)
@@ -133,7 +134,7 @@ def test_refusals(node, dump):
     with RedisServer() as redis:
         node.do("FLUSHALL")
         expect(node.do("REPLICAOF", *redis.address), "+OK", "REPLICAOF")
-        expect_run(admin.run("restore", dump, "--yes"), 1, "follows a Redis")
+        expect_run(admin.run("restore", dump, "--yes"), 1, "follows a Redis", "hamok cut-over --url")
 
 
 def test_cluster_mode_is_refused(dump):
@@ -171,15 +172,16 @@ def test_file_of_another_cluster(node):
         other.do("SET", "other", 1)
         expect_run(admin.run("backup", "all"), 0)
         (backup,) = pathlib.Path(admin.directory).glob("all/backup-*")
-        export = subprocess.run([PROGRAM, "restore", "--stdout", "--data-dir", other.directory, "--until", str(time.time())],
-                                capture_output=True, check=True).stdout
+        export = subprocess.run([PROGRAM, "restore", "--until", str(time.time() + 1), "--stdout", "--data-dir",
+                                 other.directory], capture_output=True, check=True).stdout
     expect_run(Admin.of([node]).run("restore", backup), 1, "another cluster", f":{other.address[1]}")
     expect_run(Admin.of([node]).run("restore", "-", stdin=export), 1, "another cluster")
 
 
 def test_client_limits(node):
     path = dump_of_redis("for i = 1, 8000 do redis.call('set', i, ARGV[1]) end", os.urandom(800))
-    node.do("CONFIG", "SET", "maxmemory-clients", "256kb", "client-query-buffer-limit", "1mb", "proto-max-bulk-len", "1mb")
+    node.do("CONFIG", "SET", "maxmemory-clients", "256kb", "client-query-buffer-limit", "1mb",
+            "proto-max-bulk-len", "1mb")
     check("Starting again" not in expect_run(Admin.of([node]).run("restore", path, "--yes"), 0).stdout, "one attempt")
     expect(node.do("DBSIZE"), 8000, "the keys")
 

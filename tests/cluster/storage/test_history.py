@@ -326,11 +326,10 @@ def test_restore_holds_the_log_before_it():
         client.ask("FLUSHALL")
         expect([folder.exists(), figure(client, "raft_history_held_until")], [False, 0], "before a restore")
         restore_own_dump(node)
-        files = retained(node.directory)
         compact(node)
         client = age_hold(node, 23, 23)
-        expect([exported_keys(node.directory, "--until-index", index), retained(node.directory)], [2, files],
-               "the earlier data after 23 hours, without any later file")
+        expect([exported_keys(node.directory, "--until-index", index), retained(node.directory, "log-*")],
+               [2, [folder / "log-0000000001"]], "the earlier data after 23 hours, without the later log")
         check(0 < figure(client, "raft_history_held_until") - time.time() <= 3601, "INFO shows the end")
         check("raft-history is off, but" not in node.log(), "no warning")
         expect(client.info_fields("raft_history_since", "raft_history_gaps"), ["0", "0"], "the history is still off")
@@ -340,7 +339,7 @@ def test_restore_holds_the_log_before_it():
         await_fact(lambda: not folder.exists(), "the hold expires")
 
         restore_own_dump(node)
-        check(retained(node.directory, "log-*"), "another hold")
+        await_fact(lambda: retained(node.directory, "log-*"), "another hold")
         client.ask("BGREWRITEAOF")
         await_fact(lambda: client.info("aof_rewrite_in_progress") == "0", "the erasure ends")
         check(not folder.exists(), "it covers the hold")

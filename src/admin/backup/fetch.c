@@ -322,9 +322,7 @@ static bool fetch_shards(struct transfer *transfer, const redisReply *reply) {
         for (struct address node; fetch->route.socket == NULL && take_address(&nodes, &node);)
             buffer_append(fetch->nodes, &node, sizeof(node));
     }
-    size_t count;
-    if (fnmatch(BACKUP_NAME_PATTERN, fetch->name, FNM_PATHNAME) != 0 ||
-        backup_check_manifest(buffer_bytes(&fetch->manifest), &count) != NULL)
+    if (fnmatch(BACKUP_NAME_PATTERN, fetch->name, FNM_PATHNAME) != 0 || shards->elements == 0)
         return node_failed(transfer, FAILURE_FOREIGN, "unexpected reply");
     if (transfer->is_shown) fputs("\r\033[K", stderr);
     progress("Backup %s of %zu shards held writes for %lld ms", id, shards->elements,

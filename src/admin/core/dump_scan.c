@@ -45,6 +45,9 @@ static bool read_piece(struct dump_scan *scan) {
     }
     crc64_add(&scan->crc, scan->unread);
     scan->size += (int64_t)scan->unread.size;
+    size_t size = scan->unread.size;
+    for (size_t i = size > CRC_SIZE ? size - CRC_SIZE : 0; i < size; i++)
+        scan->tail = scan->tail << 8 | (uint8_t)scan->unread.data[i];
     return true;
 }
 
@@ -191,6 +194,8 @@ bool dump_scan_rest(struct dump_scan *scan) {
         while (read_piece(scan))
             continue;
     }
+    if (scan->tail == 0)
+        set_problem(scan, "has no checksum: it is corrupt, or from a Redis with rdbchecksum no");
     /* The CRC of any bytes followed by their CRC is 0. */
     if (scan->crc.sum != 0) set_problem(scan, "has a wrong checksum");
     return scan->problem == NULL;

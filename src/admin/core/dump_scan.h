@@ -32,6 +32,7 @@ struct dump_scan {
 
     struct bytes unread;
     struct crc64 crc;
+    uint64_t tail; /* the last eight bytes */
     uint8_t opcode;
 };
 

@@ -77,7 +77,8 @@ def test_one_group():
         module_values.create_index(client)
         client.do("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('one', function() return 1 end)")
         keys = client.do("DBSIZE") + 2
-        for command in ("SELECT 9", "SET a 1 EX 9999", "HSET h f v", "HEXPIRE h 9999 FIELDS 1 f"):
+        for command in ("XGROUP CREATE stream group 0", "XREADGROUP GROUP group reader COUNT 3 STREAMS stream >",
+                        "SELECT 9", "SET a 1 EX 9999", "HSET h f v", "HEXPIRE h 9999 FIELDS 1 f"):
             check(not shards.is_error(client.do(*command.split())), command)
         client.do("ACL", "SETUSER", "job", "on", ">word", *RULES)
         admin = Admin("-h", "127.0.0.1", "-p", str(node.address[1]))
@@ -88,8 +89,8 @@ def test_one_group():
         second, _ = back_up(local, "--keep", "1")
         expect(entries(admin), {second}, f"{first} has the same ID")
         cluster_id = re.search(r"^cluster +(\w{8})", client.do("RAFT", "STATUS"), re.M)[1]
-    check(re.search(rf"{second.name} +20\S+Z +{keys} +[\d.]+ +{cluster_id} ", admin.run("backup", "list", "all").stdout),
-          "the list")
+    listing = admin.run("backup", "list", "all").stdout
+    check(re.search(rf"{second.name} +20\S+Z +{keys} +[\d.]+ +{cluster_id} ", listing), listing)
     for path in ("all", second, second / "dump.rdb"):
         expect_run(admin.run("backup", "verify", path), 0, f"is intact: {keys} keys")
     data = (second / "dump.rdb").read_bytes()
@@ -111,7 +112,7 @@ def test_pruning():
         (undescribed / ".description").unlink()  # as 0.24 wrote it
         text = (elsewhere / ".description").read_text()
         (elsewhere / ".description").write_text(text.replace("ids:", "ids:0").replace("@", "@other-"))
-        old_partial, running, notes = (foreign.parent / name for name in (".backup-partial-a", ".backup-partial-b", "x"))
+        old_partial, running, notes = map(foreign.with_name, (".backup-partial-a", ".backup-partial-b", "x"))
         for path in (old_partial, running, notes):
             (path / "inner").mkdir(parents=True)
         for path in (old_partial, notes):
@@ -171,7 +172,8 @@ def test_bad_file_and_full_disk(admin):
 
 @pytest.mark.parametrize("number, prefix", [
     (signal.SIGTERM, []), (signal.SIGKILL, []),
-    pytest.param(signal.SIGTERM, ["unshare", "--pid", "--fork"], marks=[pytest.mark.isolated, pytest.mark.no_sanitizers])])
+    pytest.param(signal.SIGTERM, ["unshare", "--pid", "--fork"],
+                 marks=[pytest.mark.isolated, pytest.mark.no_sanitizers])])
 def test_signals(admin, number, prefix):
     admin.target = FakeNode(SMALL_FILE[:-1], len(SMALL_FILE), stalls=True).options()
     with start(admin, *prefix) as program:
@@ -215,8 +217,9 @@ def test_shards():
     first, second = entries(admin)
     expect_run(admin.run("backup", "verify", "all"), 0, "2 keys")
     expect_run(admin.run("backup", "verify", first / "shard-0.rdb"), 1, "only the slots of one shard")
-    for name, source, cause in (("shard-1.rdb", second / "shard-1.rdb", "same moment"), ("shard-1.rdb", None, "No such"),
-                                ("shard-1.rdb", first / "shard-0.rdb", "same shard"), ("manifest.txt", None, "No such"),
+    for name, source, cause in (("shard-1.rdb", second / "shard-1.rdb", "same moment"),
+                                ("shard-1.rdb", first / "shard-0.rdb", "same shard"),
+                                ("shard-1.rdb", None, "No such"), ("manifest.txt", None, "No such"),
                                 ("dump.rdb", first / "manifest.txt", "not an RDB file")):
         copy = pathlib.Path(shutil.copytree(first, scope.directory() + "/copy"))
         (copy / name).unlink()

@@ -48,6 +48,8 @@ Test(backup, checks_a_file_with_an_unknown_type) {
     struct dump_scan scan = scan_of(buffer_bytes(&file));
     cr_expect(scan.problem == NULL && scan.keys == -1);
     cr_expect_not_null(scan_of(bytes_of(file.data, file.size - 4)).problem);
+    store_u64(file.data + file.size - 8, 0);
+    cr_expect_not_null(strstr(scan_of(buffer_bytes(&file)).problem, "rdbchecksum no"));
     buffer_clear(&file);
 }
 

@@ -105,10 +105,11 @@ def test_commands_of_two_words():
               for words in (("help", "backup"), ("backup", "list", "--help"))]
     expect(topics, [["hamok backup", "hamok backup list", "hamok backup verify"], ["hamok backup list"]], "the help")
     refuse(admin, "backup list has no option --keep", "backup", "--keep", "1", "list", ".")
+    completion = succeed(admin, "help", "completion")
     for line, completions in (("b", "backup"), ("backup -4 v", "verify"), ("help backup l", "list"), ("-u b", ""),
                               ("backup --me", "--merge"), ("backup list --me", ""), ("backup list v", "")):
         script = f"COMP_WORDS=(hamok {line}); COMP_CWORD={len(line.split())}; _hamok; echo ${{COMPREPLY[@]}}"
-        found = subprocess.check_output(["bash", "-ec", succeed(admin, "help", "completion") + "\n" + script], text=True)
+        found = subprocess.check_output(["bash", "-ec", f"{completion}\n{script}"], text=True)
         expect(found.strip(), completions, f"the completions of hamok {line}")
 
 
@@ -126,7 +127,8 @@ def test_urls_and_tls(directory):
     node = start_node(ca, "--user", "app", "on", ">other", "+@all", "~*")
     router = Router(("127.0.0.1", 0), node.address)
     plain, secure = f"127.0.0.1:{router.port}", f"localhost:{node.tls[1]}"
-    for words in (("cli", "--tls", "PING"), ("cli", "--", "--tls", "PING"), ("cli", "PING", "--tls"), ("status", "--tls")):
+    for words in (("cli", "--tls", "PING"), ("cli", "--", "--tls", "PING"), ("cli", "PING", "--tls"),
+                  ("status", "--tls")):
         refuse(Admin("-u", f"redis://{plain}", "-t", "0.2", REDISCLI_AUTH=PASSWORD), "TLS", *words)
     for login, variables in ((f":{PASSWORD}", {}), (PASSWORD, {}), (PASSWORD, {"REDISCLI_AUTH": PASSWORD})):
         refuse(Admin("-u", f"redis://{login}@{plain}", **variables), "URL has a password", "status")
@@ -137,11 +139,12 @@ def test_urls_and_tls(directory):
     check(PASSWORD.encode() not in router.requests, router.requests)
     refuse(Admin("-u", f"redis://{PASSWORD}@{plain}", REDISCLI_AUTH="stale"), "USER@", "set", "databases", "20")
 
-    expect(succeed(Admin("-4", HAMOK_URL=f"valkey://{PASSWORD}@{plain}"), "cli", "ACL", "WHOAMI"), "default", "password")
+    admin = Admin("-4", HAMOK_URL=f"valkey://{PASSWORD}@{plain}")
+    expect(succeed(admin, "cli", "ACL", "WHOAMI"), "default", "a password in the variable")
     subprocess.run([PROGRAM + "-backup", plain, directory / "copies"], check=True, capture_output=True,
                    env={"REDIS_CLI": f"redis-cli -u redis://{PASSWORD}@{plain}", "REDISCLI_AUTH": "stale"})
-    check(" db=3 " in (client := succeed(Admin("--url", f"redis://app@{plain}/3", REDISCLI_AUTH="other"),
-                                         "cli", "CLIENT", "INFO")) and " user=app " in client, client)
+    client = succeed(Admin("--url", f"redis://app@{plain}/3", REDISCLI_AUTH="other"), "cli", "CLIENT", "INFO")
+    check(" db=3 " in client and " user=app " in client, client)
     parameters = f"?ssl_cert_reqs=required&ssl_ca_certs={urllib.parse.quote(str(ca))}"
     succeed(Admin("-4", HAMOK_URL=f"rediss://default:{PASSWORD}@{secure}/0{parameters}"), "status")
     admin = Admin("-u", f"valkeys://{secure}?ssl_cert_reqs=none", REDISCLI_AUTH=PASSWORD)

@@ -133,7 +133,8 @@ static int run(void) {
 
 int main(int count, char **words) {
     signal(SIGPIPE, SIG_IGN);
-    if (strcmp(basename(words[0]), "hamok-backup") == 0) return hamok_backup_main(words + 1);
+    const char *name = strrchr(formatted("/%s", words[0]), '/') + 1;
+    if (strcmp(name, "hamok-backup") == 0) return hamok_backup_main(words + 1);
     /* With other words, -h may have lost its host to an empty variable, and must not succeed. */
     if (count == 2 && strcmp(words[1], "-h") == 0) return print_help();
     invocation.arguments = memory_allocate_zeroed((size_t)count * sizeof(*invocation.arguments));

@@ -58,12 +58,6 @@ void terminal_set_options(const char *options) {
     repeated_options = options;
 }
 
-const char *terminal_advice(struct bytes text) {
-    struct buffer advice = {0};
-    text_add_options(text, text_contains(text, repeated_options) ? "" : repeated_options, &advice);
-    return keep(&advice);
-}
-
 static void print(FILE *file, const char *before, const char *text, const char *after) {
     struct buffer line = {0};
     printable_append(&line, bytes_of_text(text));
@@ -75,12 +69,12 @@ static void print(FILE *file, const char *before, const char *text, const char *
 void progress(const char *format, ...) {
     const char *text;
     FORMAT_ARGUMENTS(text, format);
-    print(stdout, "", terminal_advice(bytes_of_text(text)), "\n");
+    print(stdout, "", text, "\n");
 }
 
 static _Noreturn void end(int status, const char *cause, const char *next) {
     print(stderr, "hamok: ", cause, "\n");
-    print(stderr, "Next: ", terminal_advice(bytes_of_text(next)), "\n");
+    print(stderr, "Next: ", next, "\n");
     exit(status);
 }
 

@@ -21,8 +21,6 @@ const char *hamok_command(const char *const *words);
 /* The target's options in those commands, for text_append_command() in pure code. */
 const char *terminal_options(void);
 void terminal_set_options(const char *options);
-/* The text with those options. */
-const char *terminal_advice(struct bytes text);
 
 /* One line on standard output, at once. */
 PRINTF_LIKE(1, 2) void progress(const char *format, ...);

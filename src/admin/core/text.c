@@ -108,22 +108,3 @@ void text_append_command(struct buffer *out, const char *const *words, const cha
     }
     if (!is_cli) buffer_append_format(out, "%s", options);
 }
-
-static bool begins_with(struct bytes text, const char *prefix) {
-    return text_skip(&text, prefix);
-}
-
-void text_add_options(struct bytes advice, const char *options, struct buffer *out) {
-    static const char *const ends[] = {". ", ", ", " (", "`", "\n"};
-    bool is_command = false;
-    for (;; advice = bytes_slice(advice, 1, SIZE_MAX)) {
-        bool is_end = advice.size == 0;
-        for (size_t i = 0; i < COUNT_OF(ends); i++)
-            is_end |= begins_with(advice, ends[i]);
-        if (is_command && is_end) buffer_append_format(out, "%s", options);
-        if (advice.size == 0) return;
-        is_command = (is_command && !is_end) || begins_with(advice, ": hamok ") ||
-                     begins_with(advice, "hamok cli ");
-        buffer_append_byte(out, advice.data[0]);
-    }
-}

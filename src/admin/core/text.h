@@ -35,7 +35,3 @@ void text_append_word(struct buffer *out, struct bytes word);
 /* Appends "hamok" and the quoted words. `options` is quoted already, and empty or begins with a
  * space. It goes where `hamok` will take it for options. */
 void text_append_command(struct buffer *out, const char *const *words, const char *options);
-
-/* Appends the advice to `out`, with the options at the end of each hamok command in it. Such a
- * command follows a colon or is `hamok cli`, and ends with its clause. */
-void text_add_options(struct bytes advice, const char *options, struct buffer *out);

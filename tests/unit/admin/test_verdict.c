@@ -218,21 +218,3 @@ Test(verdict, wait_ends_when_all_have_caught_up) {
         wait_clear(&wait);
     }
 }
-
-Test(verdict, advice_gets_the_options) {
-    static const char *const pairs[][2] = {
-        {"", ""},
-        {"use a name that hamok status shows", "use a name that hamok status shows"},
-        {"run: hamok add a.example", "run: hamok add a.example -x"},
-        {"run: hamok add b\nNext: wait\n", "run: hamok add b -x\nNext: wait\n"},
-        {"run: hamok restore a.rdb (or b). Wait", "run: hamok restore a.rdb -x (or b). Wait"},
-        {"first: hamok cut-over, or `hamok cli PING`",
-         "first: hamok cut-over -x, or `hamok cli PING -x`"},
-    };
-    for (size_t i = 0; i < COUNT_OF(pairs); i++) {
-        struct buffer out = {0};
-        text_add_options(bytes_of_text(pairs[i][0]), " -x", &out);
-        cr_expect(text_is(buffer_bytes(&out), pairs[i][1]), "%.*s", SPAN(out));
-        buffer_clear(&out);
-    }
-}

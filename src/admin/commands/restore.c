@@ -145,6 +145,10 @@ static const char *read_setting(const char *name, const char *usual) {
 static void open_cluster(const struct invocation *invocation) {
     struct target *target = &restore.load.target;
     *target = *target_open(invocation);
+    if (target->database != 0)
+        misuse("to replace all of them, omit -n and the URL's database",
+               "a restore replaces all databases, not only number %lld",
+               (long long)target->database);
     restore.view = survey(target);
     const struct view *view = &restore.view;
     const struct node *leader = view_leader(view, 0);

@@ -125,6 +125,7 @@ def test_refusals(node, dump):
         path.write_bytes(content)
         expect_run(admin.run("restore", argument, "--yes"), 1, text)
     expect_run(admin.run("restore", dump, "--yes", "--safety-dir", "x"), 1, "--safety-dir")
+    expect_run(admin.run("restore", dump, "--yes", "-n", "1"), 2, "replaces all databases")
     expect_run(admin.run("restore", dump, "--before-flush"), 2, "either a file")
     expect_run(admin.run("restore", "--before-flush", "--yes"), 1, "has no FLUSHALL")
     for rule, text in (("-flushall", "NOPERM"), ("-sync", "safety backup has failed")):

@@ -137,7 +137,6 @@ def test_urls_and_tls(directory):
     refuse(Admin("-p", node.tls[1], "--cacert", ca, REDISCLI_AUTH=PASSWORD, SOURCE_AUTH=PASSWORD), "would not use TLS",
            "follow", f"redis://{plain}", "--tls")
     check(PASSWORD.encode() not in router.requests, router.requests)
-    refuse(Admin("-u", f"redis://{PASSWORD}@{plain}", REDISCLI_AUTH="stale"), "USER@", "set", "databases", "20")
 
     admin = Admin("-4", HAMOK_URL=f"valkey://{PASSWORD}@{plain}")
     expect(succeed(admin, "cli", "ACL", "WHOAMI"), "default", "a password in the variable")

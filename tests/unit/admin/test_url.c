@@ -1,7 +1,7 @@
 /* test_url.c: URLs, and the quoting of printed commands. */
 #include <criterion/criterion.h>
 
-#include "src/admin/core/url.h"
+#include "src/admin/client/options.h"
 #include "src/admin/terminal.h"
 
 static const char *describe(const char *text, const char *user, const char *password) {
@@ -47,6 +47,16 @@ Test(admin_url, parses) {
         const char *found = describe(cases[i].text, cases[i].user, cases[i].password);
         cr_expect(strstr(found, cases[i].expected) == found, "%s: %s", cases[i].text, found);
     }
+}
+
+Test(admin_url, repeats_no_secret) {
+    struct options options = {
+        .values = {[OPTION_URL] = "rediss://word@a/0", [OPTION_PASSWORD] = "secret"},
+        .is_argument = {[OPTION_URL] = true, [OPTION_PASSWORD] = true}};
+    cr_expect_str_eq(options_text(&options, false), " --url rediss://USER@a/0 --askpass");
+    cr_expect_str_eq(options_text(&options, true), " --url rediss://word@a/0 --askpass");
+    options.values[OPTION_URL] = "redis://:word@a";
+    cr_expect_str_eq(options_text(&options, true), " --url redis://USER@a --askpass");
 }
 
 Test(admin_url, quotes_commands) {

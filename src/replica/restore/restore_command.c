@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "src/replica/restore/link_restore.h"
+#include "src/replica/session/client_memory.h"
 #include "src/replica/session/provisional_login.h"
 #include "src/replica/state/task.h"
 #include "storages/snapshot/live_restore.h"
@@ -62,6 +63,8 @@ static void run_restore_begin(struct source_link *link, struct command_call *cal
         reply_error(call->reply, obstacle);
         return;
     }
+    /* The file's pieces count as client memory, and an eviction would leave the cluster empty. */
+    client_memory_exempt(call->session);
     link_restore_begin(link, call->client, (uint64_t)size);
     await_step(link, call,
                (struct restore_task){.task.poll = poll_begin, .index = link->restore.id});

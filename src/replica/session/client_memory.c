@@ -328,6 +328,11 @@ void client_memory_recount(struct session *session) {
     enforce_limit(session->memory.replica);
 }
 
+void client_memory_exempt(struct session *session) {
+    session->memory.no_evict = true;
+    client_memory_recount(session);
+}
+
 /* --- growing ---------------------------------------------------------------------------------- */
 
 bool client_memory_claim(struct session *session, size_t bytes) {

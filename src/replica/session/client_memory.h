@@ -77,3 +77,6 @@ static inline void client_memory_end_parsing(struct session *session) {
     session->memory.is_parsing = false;
     if (UNLIKELY(client_memory_is_due(session))) client_memory_recount(session);
 }
+
+/* As CLIENT NO-EVICT ON. */
+void client_memory_exempt(struct session *session);

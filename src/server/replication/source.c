@@ -223,10 +223,6 @@ void source_print_last_address(const struct server *server, struct buffer *out) 
 }
 
 void source_run_restore(struct server *server, struct command_call *call) {
-    /* The file's pieces count as client memory, and an eviction would leave the cluster empty. */
-    struct session *session = call->session;
-    session->memory.no_evict = true;
-    replica_client_recount(session);
     restore_command_run(server->source->link, call);
 }
 

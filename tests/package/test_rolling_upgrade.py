@@ -25,7 +25,7 @@ def await_health(site):
 
 def upgrade(site, name, package):
     machine = site.machines[name]
-    install, barrier, status = Section(PAGE, "Rolling upgrade").steps()
+    install, status = Section(PAGE, "Rolling upgrade").steps()
     shutil.copy(package, machine.system.path(f"session/{install.command.split()[-1]}"))
     machine.system.write("etc/apt/apt.conf.d/99test", APT_OPTIONS)
     machine.system.replace_program("usr/bin/mandb", "exit 0")  # It would index all man pages of the machine.
@@ -35,8 +35,6 @@ def upgrade(site, name, package):
     expect(machine.system.read(CONF), configuration, "the package keeps hamok.conf")
     check(f"try-restart {UNIT}" in machine.system.asked(), "the package asks for a restart")
     site.expect(name, "systemctl restart hamok-server", "")
-    site.expect("a", barrier.command.replace("a.example", f"{name}.example"), barrier.output)
-    await_health(site)
     site.run([status])
 
 

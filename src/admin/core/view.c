@@ -172,8 +172,10 @@ static void read_link(struct node *node, const struct answer *reporter, struct b
 
 static void read_progress(struct node *node, const struct answer *reporter, struct bytes line) {
     if (node->state == NODE_DOWN) return;
-    node->lag_entries = text_number(text_part(line, "lag_entries"));
-    node->lag_ms = text_number(text_part(line, "lag_ms"));
+    if (node->failure != FAILURE_STARTING) {
+        node->lag_entries = text_number(text_part(line, "lag_entries"));
+        node->lag_ms = text_number(text_part(line, "lag_ms"));
+    }
     node->match_index = text_number(text_part(line, "match_index"));
     int64_t protocol = text_number(text_part(line, "protocol"));
     if (protocol > 0) node->level = protocol;

@@ -1,7 +1,11 @@
 """hamok status, cli and backup on real nodes."""
+import contextlib
 import glob
+import json
 import os
+import shutil
 import subprocess
+import threading
 import time
 
 import pytest
@@ -44,7 +48,17 @@ def test_single_node():
     await_text(Admin.of([node], REDISCLI_AUTH="wrong"), 2, "WRONGPASS", "Next: check the user")
     done = Admin("--url", f"redis://:secret@127.0.0.1:{node.address[1]}").run("status")
     check(done.returncode == 2 and "REDISCLI_AUTH" in done.stderr and "secret" not in done.stderr, done)
-    admin.run("cli", "CONFIG", "SET", "maxmemory", "1")
+    for words in (["--wait", "up"], ["--timeout", "1"], ["--wait", "healthy", "--timeout", "soon"]):
+        done = admin.run("status", *words)
+        check(done.returncode == 2 and "--wait healthy --timeout 60" in done.stderr and not done.stdout, done)
+    expect(Admin.of([node], REDISCLI_AUTH="wrong").run("status", "--wait", "healthy").returncode, 2, "no wait")
+
+    admin.run("cli", "MSET", "a", "1", "b", "2")
+    admin.run("cli", "-n", "3", "SET", "c", "3")
+    expect([(each["id"], each["keys"]) for each in admin.status()["nodes"]], [(1, 3)], "the ID and the keys")
+    admin.run("cli", "ACL", "SETUSER", "old", "on", ">secret", "+info", "+raft|status")
+    await_text(Admin.of([node], REDISCLI_AUTH="secret", HAMOK_USER="old"), 0, "Healthy", "not fully checked")
+    admin.run("cli", "CONFIG", "SET", "maxmemory-policy", "volatile-lru", "maxmemory", "1")
     await_text(admin, 2, "Refusing writes: the memory of 127.0.0.1 is full")
 
 
@@ -56,6 +70,9 @@ def test_failures(cluster):
     expect(list(admin.interruptions("status")), [1], "a survey counts as one request")
     await_text(Admin("--socket", cluster.follower().directory + "/admin.sock"), 0, "as the others see them")
     leader = cluster.leader()
+    with nodes.RedisServer(f"replicaof 127.0.0.1 {leader.address[1]}") as replica:
+        await_text(admin, 0, f"feeds the Redis replica 127.0.0.1:{replica.address[1]} (")
+        expect(sum(len(node["redis_replicas"]) for node in admin.status()["nodes"]), 1, "followers are no replicas")
     process.suspend(cluster.follower())
     began = time.monotonic()
     done = admin.run("status")
@@ -63,6 +80,19 @@ def test_failures(cluster):
     await_text(admin, 1, "one more failure stops it", "hamok add NEW --replace 127.0.0.1:")
     process.suspend(leader)
     await_text(admin, 2, "there is no quorum, because")
+
+
+def restart_and_wait(admin, cluster, node):
+    node.kill()
+    done = admin.run("status", "--wait", "healthy", "--timeout", "0")
+    check(done.returncode != 0 and "gave up waiting for" in done.stderr, done)
+    await_text(admin, 1, f"127.0.0.1:{node.address[1]} is down")
+    wait_until(lambda: admin.run("cli", "SET", "missed", "1").stdout == "OK\n", "a write without that node")
+    committed = int(nodes.state(cluster.leader())[0])
+    node.start()
+    done = admin.run("status", "--wait", "healthy", "--json")
+    check(done.returncode == 0 and json.loads(done.stdout)["health"] == "healthy", done)
+    check(int(nodes.state(node)[0]) >= committed, "the node has caught up")
 
 
 @old_releases.MAY_COMPILE
@@ -86,12 +116,15 @@ def test_last_release():
         await_text(admin, 0, "Healthy: 3 nodes", "0.24.0")
         expect(admin.run("set", "timeout", "7").returncode, 0, "a change in a mixed cluster")
         expect_backup(admin, 1)
+        restart_and_wait(admin, cluster, cluster[1])
+        restart_and_wait(admin, cluster, cluster[0])
 
 
 def test_shards():
     with shards.Shards(build.SERVER, [1, 1], spread=True) as (first, second):
         admin = Admin.of(first)
-        await_text(admin, 0, "Healthy: 2 shards")
+        await_text(admin, 0, "Healthy: 2 shards", "has 8192 slots: 8192-16383")
+        expect([shard["slot_ranges"] for shard in admin.status()["shards"]], ["0-8191", "8192-16383"], "the slots")
         expect_backup(admin, 3, "--merge")
         process.suspend(second[0])
         expect(admin.run("status").returncode, 2, "a shard that has just hung")
@@ -119,6 +152,13 @@ def data_directory(machine):
     return os.path.dirname(machine.command[1]) + "/data"
 
 
+def start_empty(machine):
+    machine.kill()
+    os.rename(data_directory(machine), data_directory(machine) + ".old")
+    os.mkdir(data_directory(machine))
+    machine.start()
+
+
 def expect_refusal(admin, text, *commands):
     for words in commands:
         done = admin.run(*words)
@@ -126,7 +166,7 @@ def expect_refusal(admin, text, *commands):
 
 
 @pytest.mark.isolated
-def test_old_cluster_returns_after_a_recovery():
+def test_lost_volumes_and_recovery():
     setup = SetUp("a.example", "b.example", "c.example", "--client-name", "all.example")
     a, b, c = setup.nodes.values()
 
@@ -135,8 +175,26 @@ def test_old_cluster_returns_after_a_recovery():
                      "--password-file", f"{setup.path}/{user}-password")
     for admin in (through("all.example"), through("all.example", "app"), through("b.example")):
         expect(admin.run("cli", "SET", "key", "old").stdout, "OK\n", "ordinary use")
+    setup.run("cli", "-h", "c.example", "CONFIG", "SET", "tls-auth-clients", "yes")
+    await_text(setup, 1, "Serving, but degraded: c.example works in the cluster, but we cannot ask it: TLS")
+
+    start_empty(c)
+    await_text(setup, 1, "c.example runs with an empty data directory", "hamok add c.example --replace c.example")
+    wait_until(lambda: setup.run("cli", "GET", "key").stdout == "old\n", "an empty node is no obstacle")
+    start_empty(b)
+    await_text(setup, 2, "too many members have lost their data directories", "--recover")
+    done = setup.run("add", "c.example", "--replace", "c.example")
+    expect(done.returncode, 1, done)
+    check("hamok add" not in done.stderr + setup.run("status").stdout, "advice that cannot work")
+
     for machine in (a, b, c):
         machine.kill()
+    start_empty(a)
+    await_text(setup, 2, "Not serving: a.example: it waits for the bootstrap", "b.example: Connection refused")
+    for machine in (a, b, c):
+        machine.kill()
+        shutil.rmtree(data_directory(machine))
+        os.rename(data_directory(machine) + ".old", data_directory(machine))
     recover = [build.SERVER, "--dir", data_directory(a), "--recover"]
     index = subprocess.run(recover, capture_output=True, text=True, check=False).stderr.split()[-1]
     subprocess.run([*recover, "--confirm", index], capture_output=True, check=True)
@@ -153,18 +211,47 @@ def test_old_cluster_returns_after_a_recovery():
     expect(setup.run("cli", "-h", "a.example", "GET", "key").stdout, "new\n", "-h chooses a side")
 
 
-def test_groups_outside_the_cluster():
-    with shards.Shards(build.SERVER, [1, 1]) as (first, drained):
+@contextlib.contextmanager
+def never_refused(admin):
+    """Runs `hamok cli` all the time."""
+    is_over, errors = threading.Event(), []
+
+    def run():
+        while not is_over.wait(0.1):
+            errors.append(admin.run("cli", "PING").stderr)
+    thread = threading.Thread(target=run)
+    thread.start()
+    try:
+        yield
+    finally:
+        is_over.set()
+        thread.join()
+    check(errors and not any("-h" in error for error in errors), errors)
+
+
+def test_shards_that_join_and_leave():
+    with shards.Shards(build.SERVER, [1, 1], meet=False) as (first, drained):
         waiting = nodes.Node(build.SERVER, nodes.free_port([]), scope.directory() + "/node",
                              ["--cluster-enabled", "yes", "--cluster-meet", f"127.0.0.1:{nodes.free_port([])}",
                               "--cluster-slots", "0-5"])
         waiting.start()
-        expect(first.do("CLUSTER", "FORGET", drained.node_id()), "+OK", "FORGET")
+        with never_refused(Admin.of(first)):
+            shards.meet(drained, first)
+            shards.await_agreement([first, drained])
+            shards.migrate(first, drained, (100, 199))
+            await_text(Admin.of(first), 0, "has 100 slots: 100-199")
+            drained.do("CLIENT", "PAUSE", 600000, "WRITE")
+            expect(first.do("CLUSTER", "DRAIN", drained.node_id()), "+OK", "DRAIN")
+            await_text(Admin.of(first), 0, "A drain is ")
+            check(Admin.of(first).status()["rebalance"]["drains"], "the drain in JSON")
+            drained.do("CLIENT", "UNPAUSE")
+            await_text(Admin.of(first), 0, "Healthy: a single node")
         await_text(Admin.of(drained), 2, "removed from")
         await_text(Admin.of([waiting]), 2, "has not joined")
         for node, text in ((drained[0], "removed from"), (waiting, "has not joined")):
             expect_refusal(Admin.of([node]), text, ["backup", "copies"], ["set", "timeout", "7"])
             expect(Admin.of([node]).run("cli", "PING").stdout, "PONG\n", "cli uses the URL's only node")
         admin = Admin.of([waiting, drained[0], first[0]])
-        await_text(admin, 0, "Healthy: a single node")
+        await_text(admin, 0, "Healthy: a single node", "Not joined to the cluster yet", "Removed from the cluster")
+        expect([node["state"] for node in admin.status()["other_nodes"]], ["not joined", "removed"], "the states")
         expect(admin.run("cli", "CLUSTER", "MYID").stdout.strip(), first.node_id(), "cli uses the cluster")

@@ -1,5 +1,6 @@
-/* fuzz_admin.c: the input is a URL, and every reply of a node to `hamok status`, what
- * `hamok restore` reads from hamok-server, and INFO of a Redis or Sentinel. */
+/* fuzz_admin.c: the input is a URL, and every reply of some nodes to `hamok status` (a vertical tab
+ * separates the nodes), what `hamok restore` reads from hamok-server, and INFO of a Redis or
+ * Sentinel. */
 #include "src/admin/core/copy.h"
 #include "src/admin/core/report.h"
 #include "src/admin/core/restore_plan.h"
@@ -20,6 +21,21 @@ static void read_redis(struct bytes info, const struct address *source) {
     copy_state(info, info);
 }
 
+/* A single byte stands for a failure. */
+static struct answer *add_answer(struct view *view, const struct address *address,
+                                 struct bytes replies) {
+    struct answer *answer = view_add_answer(view, address);
+    answer->failure =
+        replies.size == 1 ? (uint8_t)replies.data[0] % (FAILURE_LOGIN + 1) : FAILURE_NONE;
+    struct buffer *const buffers[] = {&answer->info,          &answer->status,
+                                      &answer->settings,      &answer->keyspace,
+                                      &answer->cluster_nodes, &answer->rebalance};
+    for (size_t i = 0; i < COUNT_OF(buffers); i++)
+        buffer_append_bytes(buffers[i], replies);
+    if (text_contains(replies, "code:")) buffer_append_bytes(&answer->health, replies);
+    return answer;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct url url;
     struct address address = {"127.0.0.1", 1}, again;
@@ -30,18 +46,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     }
     read_redis(bytes_of(data, size), &address);
     struct view view = {0};
-    struct answer *answer = view_add_answer(&view, &address);
-    answer->failure = FAILURE_NONE;
-    buffer_append(&answer->info, data, size);
-    buffer_append(&answer->status, data, size);
-    buffer_append(&answer->settings, data, size);
-    buffer_append(&answer->cluster_nodes, data, size);
-    buffer_append(&answer->health, data, size);
-    buffer_append(&answer->keyspace, data, size);
-    buffer_append(&answer->rebalance, data, size);
     struct buffer routes = {0}, out = {0};
-    answer_list_routes(answer, &routes);
+    struct bytes rest = bytes_of(data, size), replies;
+    do {
+        text_split(&rest, '\v', &replies);
+        answer_list_routes(add_answer(&view, &address, replies), &routes);
+        address.port++;
+    } while (rest.size > 0 && view.answer_count < 6);
     view_build(&view, 0);
+    view_has_several_seeds(&view);
     struct verdict verdict = verdict_of(&view, " --url x");
     struct wait wait = {0};
     for (int64_t now_ms = 0; now_ms < 20000; now_ms += 8000)

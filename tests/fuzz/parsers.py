@@ -2,7 +2,7 @@
 SOURCES = {
     "accounts": ["storages/core/keyspace/accounts.c", "storages/core/acl/users.c"],
     "admin": [f"src/admin/core/{name}.c" for name in ("address", "answer", "copy", "restore_plan", "sides", "text",
-        "url", "view")],
+        "url", "verdict", "view")],
     "all_keys": ["src/replica/remote/all_keys.c", "storages/shards/slot_walk.c"],
     "attribute_filter": [f"storages/vector_set/attribute_{name}.c" for name in ("filter", "filter_parse", "scan")],
     "backup": ["src/admin/core/backup_catalog.c", "src/admin/core/dump_scan.c"],

@@ -203,12 +203,13 @@ static bool is_overruled(const struct judge *judge, const struct census *census,
 }
 
 static bool is_known(const struct verdict *verdict, const struct finding *finding) {
-    for (const struct finding *old = verdict->findings; old < verdict->findings + verdict->count;
-         old++)
+    for (size_t i = 0; i < verdict->count; i++) {
+        const struct finding *old = &verdict->findings[i];
         if (bytes_equal(old->code, finding->code) &&
             ((old->shard == finding->shard && old->node == finding->node) ||
              strcmp(old->text, finding->text) == 0))
             return true;
+    }
     return false;
 }
 
@@ -382,9 +383,9 @@ static int judge_shards(struct judge *judge) {
 /* Appends the names of those that have answered. False if there are none. */
 static bool list_nodes(char text[static FINDING_SIZE], const struct node *nodes, size_t count,
                        enum standing standing) {
-    for (const struct node *node = nodes; node < nodes + count; node++)
-        if (node->answer != NULL && node->standing == standing)
-            append(text, "%s%s", text[0] == '\0' ? "" : ", ", node->name);
+    for (size_t i = 0; i < count; i++)
+        if (nodes[i].answer != NULL && nodes[i].standing == standing)
+            append(text, "%s%s", text[0] == '\0' ? "" : ", ", nodes[i].name);
     return text[0] != '\0';
 }
 

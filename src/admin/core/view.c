@@ -299,9 +299,10 @@ static void add_unlisted(struct view *view, const struct answer *home, int64_t u
     for (size_t i = 0; i < view->answer_count; i++) {
         const struct answer *answer = &view->answers[i];
         bool is_repeated = false;
-        for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
-            is_repeated |= address_equal(&node->address, &answer->address) &&
-                           (answer->failure != FAILURE_NONE || is_same_node(node->answer, answer));
+        for (size_t k = 0; k < view->node_count; k++)
+            is_repeated |=
+                address_equal(&view->nodes[k].address, &answer->address) &&
+                (answer->failure != FAILURE_NONE || is_same_node(view->nodes[k].answer, answer));
         if (is_repeated) continue;
         struct node *node = add_node(view, &answer->address, answer, unix_seconds);
         if (answer->awaits_bootstrap) node->state = NODE_BOOTSTRAPPING;

@@ -221,8 +221,8 @@ void report_text(const struct view *view, const struct verdict *verdict, struct 
     size_t table_end = out->size;
     append_details(out, view);
     for (size_t i = 1; i < verdict->count; i++) {
-        if (verdict->findings[i].severity > HEALTH_SEVERITY_NOTE)
-            buffer_append_format(out, "Also, ");
+        bool is_note = verdict->findings[i].severity == HEALTH_SEVERITY_NOTE;
+        buffer_append_format(out, is_note ? "Note: " : "Also, ");
         append_sentence(out, verdict->findings[i].text);
     }
     for (size_t i = 0; i < verdict->count; i++) {

@@ -146,7 +146,7 @@ static void read_advice(struct finding *finding, struct bytes fields, const stru
                         const char *options) {
     struct bytes manual = text_field(fields, "manual"), command = text_field(fields, "command");
     append_named(finding->next, text_field(fields, "advice"), sender->name);
-    if (text_contains(manual, "#"))
+    if (finding->next[0] != '\0' && text_contains(manual, "#"))
         append(finding->next, " (see %.*s in the manual)", SPAN(manual));
     if (command.size == 0) return;
     if (text_is(finding->code, "down"))
@@ -234,12 +234,13 @@ static const struct node *find_speaker(const struct census *census) {
 
 static void relay(struct judge *judge, const struct census *census, const struct node *sender,
                   enum pass pass) {
-    bool is_speaker = sender == find_speaker(census);
+    const struct node *speaker = find_speaker(census);
+    bool tells_of_group = speaker == NULL || !census->shard->serves;
     struct bytes rest = buffer_bytes(&sender->answer->health), fields;
     while (text_split(&rest, FINDING_END, &fields)) {
         struct finding finding = read_finding(judge, census, sender, fields);
-        bool counts = is_speaker || finding.node == sender ||
-                      (finding.node == NULL && !census->shard->serves);
+        bool counts =
+            sender == speaker || finding.node == sender || (finding.node == NULL && tells_of_group);
         if (!counts || pass_of(sender, &finding) != pass ||
             is_overruled(judge, census, sender, &finding) || is_known(&judge->verdict, &finding) ||
             (pass == PASS_VAGUE && state_finding(&judge->verdict, finding.node) != NULL))

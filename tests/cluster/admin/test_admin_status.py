@@ -209,6 +209,10 @@ def test_lost_volumes_and_recovery():
     for admin in (setup, through("all.example"), through("all.example", "app"), through("b.example")):
         expect_refusal(admin, "two clusters serve", ["cli", "INCR", "counter"])
     expect(setup.run("cli", "-h", "a.example", "GET", "key").stdout, "new\n", "-h chooses a side")
+    expect_refusal(setup, "two clusters serve", ["backup", "copies", "-h", "all.example"])
+    expect(setup.run("status", "-h", "b.example").returncode, 2, "status always names both")
+    expect(setup.run("cli", "-h", "b.example", "--leader", "GET", "key").stdout, "old\n", "the old leader")
+    expect_backup(setup, 1, "-h", "b.example")
 
 
 @contextlib.contextmanager
@@ -251,6 +255,9 @@ def test_shards_that_join_and_leave():
         for node, text in ((drained[0], "removed from"), (waiting, "has not joined")):
             expect_refusal(Admin.of([node]), text, ["backup", "copies"], ["set", "timeout", "7"])
             expect(Admin.of([node]).run("cli", "PING").stdout, "PONG\n", "cli uses the URL's only node")
+        expect(Admin.of(first).run("set", "-p", drained[0].address[1], "maxclients", "77").returncode, 0, "-p")
+        expect([node.do("CONFIG", "GET", "maxclients")[1] == "77" for node in (first[0], drained[0])], [False, True],
+               "only the chosen group has changed")
         admin = Admin.of([waiting, drained[0], first[0]])
         await_text(admin, 0, "Healthy: a single node", "Not joined to the cluster yet", "Removed from the cluster")
         expect([node["state"] for node in admin.status()["other_nodes"]], ["not joined", "removed"], "the states")

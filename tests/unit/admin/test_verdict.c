@@ -86,6 +86,8 @@ static const struct {
      "no working leader"},
     {{OLD, "|" FINDING("restore", "stopped", 0, "", ""), OLD, ""}, 2, "Not serving: [restore]"},
 
+    {{OLD, OUT "|" FINDING("upgrade", "stopped", 0, "", ""), OLD, ""}, 1, "stops it: [upgrade]"},
+
     /* Without RAFT HEALTH */
     {{OLD, OLD, OLD, ""}, 0, "not fully checked"},
     {{OLD, GONE, OLD, "last_conn_secs=240"}, 1, "down 4 m"},

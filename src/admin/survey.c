@@ -73,7 +73,7 @@ static void ask(struct survey *survey, const struct address *address, bool is_se
     answer->is_seed = is_seed;
     struct visit *visit = &survey->visits[count];
     visit->connection = connection_open(&endpoint, is_seed ? SEED_TIMEOUT_MS : OTHER_TIMEOUT_MS);
-    visit->lists_ips = is_seed && survey->target->setup == NULL;
+    visit->lists_ips = is_seed && (survey->target->setup == NULL || survey->target->is_chosen);
     send_steps(visit, survey->is_quick ? 1u << INFO
                                        : 1u << INFO | 1u << STATUS | 1u << HEALTH | 1u << SETTINGS);
 }
@@ -315,13 +315,9 @@ static bool serves_reads(const struct view *view, const struct node *node) {
 }
 
 /* A node that the user may not survey is taken on trust, except as the leader. */
-static const struct node *choose(const struct target *target, const struct view *view,
-                                 enum survey_choice choice) {
-    const struct node *node = view_data_node(view);
-    for (const struct node *each = view->nodes; each < view->nodes + view->node_count; each++)
-        if (target->is_chosen && each->answer != NULL && each->answer->is_seed && !each->is_witness)
-            node = each;
+static const struct node *choose(const struct view *view, enum survey_choice choice) {
     if (choice == SURVEY_LEADER) return view_leader(view, view->home_shard);
+    const struct node *node = view_data_node(view);
     bool is_refused = choice == SURVEY_SERVING && node != NULL && node->answer != NULL &&
                       !serves_reads(view, node);
     return is_refused ? NULL : node;
@@ -340,7 +336,7 @@ struct address survey_data_node(const struct target *target, enum survey_choice 
     struct address address = target->seeds[0];
     if (choice != SURVEY_ANY || target->seed_count > 1 || view_has_several_seeds(&view)) {
         refuse_outsider(target, &view);
-        const struct node *node = choose(target, &view, choice);
+        const struct node *node = choose(&view, choice);
         if (node == NULL) survey_fail(&view);
         address = route_to(node);
         for (const struct node *each = view.nodes; each < view.nodes + view.node_count; each++) {

@@ -15,7 +15,7 @@ struct view survey_for_status(const struct target *target);
 
 enum survey_choice {
     SURVEY_ANY,     /* the target's node if it names only one, or else the best data node */
-    SURVEY_SERVING, /* a data node that serves reads: the chosen one, or else the best */
+    SURVEY_SERVING, /* the best data node, which must serve reads */
     SURVEY_LEADER,  /* the leader of the target's group */
 };
 

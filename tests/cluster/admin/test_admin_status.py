@@ -209,7 +209,7 @@ def test_lost_volumes_and_recovery():
     for admin in (setup, through("all.example"), through("all.example", "app"), through("b.example")):
         expect_refusal(admin, "two clusters serve", ["cli", "INCR", "counter"])
     expect(setup.run("cli", "-h", "a.example", "GET", "key").stdout, "new\n", "-h chooses a side")
-    expect_refusal(setup, "two clusters serve", ["backup", "copies", "-h", "all.example"])
+    expect_refusal(setup, "two clusters serve", ["set", "timeout", "7", "-h", "all.example"])
     expect(setup.run("status", "-h", "b.example").returncode, 2, "status always names both")
     expect(setup.run("cli", "-h", "b.example", "--leader", "GET", "key").stdout, "old\n", "the old leader")
     expect_backup(setup, 1, "-h", "b.example")

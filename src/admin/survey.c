@@ -34,6 +34,15 @@ static const char *const *const requests[] = {
     [PROBE] = WORDS("RAFT", "HEALTH"),
 };
 
+/* The first two only choose a node. A glance suffices as a rule, and leaves no refused command in
+ * the ACL log of an application's user. */
+enum depth { GLANCE, CLOSE, FULL };
+
+static const unsigned first_steps[] = {[GLANCE] = 1u << INFO,
+                                       [CLOSE] = 1u << INFO | 1u << STATUS | 1u << HEALTH,
+                                       [FULL] = 1u << INFO | 1u << STATUS | 1u << HEALTH |
+                                                1u << SETTINGS};
+
 struct visit {
     struct connection *connection;
     unsigned awaited; /* the steps whose replies are outstanding */
@@ -45,7 +54,7 @@ struct survey {
     const struct target *target;
     struct view view;
     struct visit visits[ADDRESSES_MAX];
-    bool is_quick; /* it only chooses a node */
+    enum depth depth;
     bool is_refresh;
     int64_t deadline_ms; /* 0 for none */
 };
@@ -56,8 +65,7 @@ static void send_steps(struct visit *visit, unsigned steps) {
         if ((steps & 1u << step) != 0) connection_send_words(visit->connection, requests[step]);
 }
 
-/* The view's answers may move. A quick survey may run as a restricted user, so it sends INFO alone:
- * each refused command is an entry in the ACL log. */
+/* The view's answers may move. */
 static void ask(struct survey *survey, const struct address *address, bool is_seed) {
     size_t count = survey->view.answer_count;
     for (size_t i = 0; i < count; i++) {
@@ -74,8 +82,7 @@ static void ask(struct survey *survey, const struct address *address, bool is_se
     struct visit *visit = &survey->visits[count];
     visit->connection = connection_open(&endpoint, is_seed ? SEED_TIMEOUT_MS : OTHER_TIMEOUT_MS);
     visit->lists_ips = is_seed && (survey->target->setup == NULL || survey->target->is_chosen);
-    send_steps(visit, survey->is_quick ? 1u << INFO
-                                       : 1u << INFO | 1u << STATUS | 1u << HEALTH | 1u << SETTINGS);
+    send_steps(visit, first_steps[survey->depth]);
 }
 
 /* One name may stand for several machines, even of different clusters. */
@@ -132,8 +139,7 @@ static void store(struct answer *answer, enum step step, const redisReply *reply
 }
 
 /* What to ask once INFO has arrived. With several shards, INFO keyspace may wait for the others. */
-static unsigned further_steps(const struct survey *survey, const struct answer *answer) {
-    if (survey->is_quick) return 1u << STATUS | 1u << SETTINGS;
+static unsigned further_steps(const struct answer *answer) {
     if (answer_number(answer, "cluster_shards") <= 1) return 1u << KEYSPACE;
     bool leads = answer_has(answer, "raft_role", "leader");
     return 1u << CLUSTER_NODES | (leads ? 1u << REBALANCE : 0);
@@ -153,11 +159,11 @@ static void record_failure(struct answer *answer, enum failure failure, const ch
     snprintf(answer->error, sizeof(answer->error), "%s", error);
 }
 
-/* Only INFO and RAFT STATUS are needed. A quick survey goes on if the user may not run the latter.
+/* Only INFO and RAFT STATUS are needed. To choose a node, the user need not be allowed the latter.
  */
 static void fail_step(struct survey *survey, size_t index, enum step step, enum failure failure,
                       const char *error) {
-    bool is_excused = survey->is_quick && failure == FAILURE_PERMISSION;
+    bool is_excused = survey->depth != FULL && failure == FAILURE_PERMISSION;
     if (survey->is_refresh || step > STATUS || (step == STATUS && is_excused)) return;
     record_failure(&survey->view.answers[index], failure, error);
     survey->visits[index].awaited = 0;
@@ -177,16 +183,15 @@ static void handle(struct survey *survey, size_t index, enum step step, const re
                   reply->str);
     else
         store(answer, step, reply);
-    if (survey->is_refresh ||
-        answer->failure != (step <= STATUS ? FAILURE_NOT_ASKED : FAILURE_NONE))
-        return;
-    if (step == INFO && answer_field(answer, "hamok_version").size == 0)
+    if (survey->is_refresh || answer->failure > FAILURE_NOT_ASKED) return;
+    if (step == INFO && answer_field(answer, "hamok_version").size == 0) {
         fail_step(survey, index, step, FAILURE_FOREIGN,
                   "this is not the client port of a Hamok node");
-    else if (step == INFO)
-        send_steps(visit, further_steps(survey, answer));
-    if (step == STATUS) answer->failure = FAILURE_NONE;
-    if (step == SETTINGS || step == CLUSTER_NODES) ask_named_nodes(survey, index);
+        return;
+    }
+    if (step == INFO && survey->depth == FULL) send_steps(visit, further_steps(answer));
+    if (step == (survey->depth == GLANCE ? INFO : STATUS)) answer->failure = FAILURE_NONE;
+    if (step == INFO || step == CLUSTER_NODES) ask_named_nodes(survey, index);
 }
 
 static void end_visit(struct survey *survey, size_t index) {
@@ -194,9 +199,8 @@ static void end_visit(struct survey *survey, size_t index) {
     const struct connection *connection = survey->visits[index].connection;
     if (answer->failure != FAILURE_NONE || survey->is_refresh) return;
     if (connection_ip_count(connection) > 1) answer->address = connection_peer(connection);
-    if (survey->is_quick && survey->deadline_ms == 0 && answer_has(answer, "raft_serves", "1"))
+    if (survey->depth != FULL && survey->deadline_ms == 0 && answer_has(answer, "raft_serves", "1"))
         survey->deadline_ms = connection_now_ms() + FURTHER_ANSWERS_MS;
-    ask_named_nodes(survey, index);
 }
 
 /* Returns whether it waits for more. */
@@ -249,15 +253,15 @@ static void refresh(struct survey *survey) {
     for (size_t i = 0; i < view->answer_count && survey->is_refresh; i++) {
         struct visit *visit = &survey->visits[i];
         if (connection_awaited_login(visit->connection)) probe(survey, i);
-        if (view->answers[i].failure != FAILURE_NONE || survey->is_quick) continue;
+        if (view->answers[i].failure != FAILURE_NONE || survey->depth != FULL) continue;
         connection_set_timeout(visit->connection, REFRESH_TIMEOUT_MS);
         send_steps(visit, 1u << INFO | 1u << STATUS | 1u << HEALTH);
     }
     await_answers(survey);
 }
 
-static struct view ask_all(const struct target *target, bool is_quick) {
-    struct survey survey = {.target = target, .is_quick = is_quick};
+static struct view ask_all(const struct target *target, enum depth depth) {
+    struct survey survey = {.target = target, .depth = depth};
     for (size_t i = 0; i < target->seed_count; i++)
         ask(&survey, &target->seeds[i], true);
     await_answers(&survey);
@@ -266,15 +270,6 @@ static struct view ask_all(const struct target *target, bool is_quick) {
         connection_close(survey.visits[i].connection);
     view_build(&survey.view, time(NULL));
     return survey.view;
-}
-
-/* The answers are not from one moment, so a shard that has just joined can look like a second
- * cluster. A real one is still there in the next survey. */
-static struct view run(const struct target *target, bool is_quick) {
-    struct view view = ask_all(target, is_quick);
-    if (!view.is_split) return view;
-    view_clear(&view);
-    return ask_all(target, is_quick);
 }
 
 /* -h chooses between two clusters, unless its name stands for nodes of both. */
@@ -292,7 +287,13 @@ static void refuse_outsider(const struct target *target, const struct view *view
 
 struct view survey_for_status(const struct target *target) {
     static struct view view; /* reachable for a leak checker */
-    view = run(target, false);
+    view = ask_all(target, FULL);
+    /* The answers are not from one moment, so a shard that has just joined can look like a second
+     * cluster. A real one is still there in the next survey. */
+    if (view.is_split) {
+        view_clear(&view);
+        view = ask_all(target, FULL);
+    }
     /* The exit status is 2, because for `hamok status` 1 would mean that the cluster serves. */
     for (const struct node *node = view.nodes; node < view.nodes + view.node_count; node++)
         if (node->level >= 0 && node->level < LEVEL_OLDEST)
@@ -327,11 +328,23 @@ static struct address route_to(const struct node *node) {
     return node->answer != NULL ? node->answer->address : node->address;
 }
 
+/* Without RAFT STATUS, a node of another group may be a follower that lags. */
+static bool is_in_doubt(const struct view *view, enum survey_choice choice) {
+    for (size_t i = 0; i < view->outsider_count; i++)
+        if (view->outsiders[i].serves && view->outsiders[i].standing >= STANDING_OTHER) return true;
+    bool has_answer = view->shards[view->home_shard].reporter != NULL;
+    return has_answer && choice != SURVEY_ANY && choose(view, choice) == NULL;
+}
+
 struct address survey_data_node(const struct target *target, enum survey_choice choice,
                                 struct buffer *others) {
     if (choice == SURVEY_ANY && target->is_chosen) return target->seeds[0];
     static struct view view; /* reachable for a leak checker */
-    view = run(target, true);
+    view = ask_all(target, GLANCE);
+    if (is_in_doubt(&view, choice)) {
+        view_clear(&view);
+        view = ask_all(target, CLOSE);
+    }
     refuse_split(target, &view);
     struct address address = target->seeds[0];
     if (choice != SURVEY_ANY || target->seed_count > 1 || view_has_several_seeds(&view)) {

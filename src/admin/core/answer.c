@@ -73,16 +73,14 @@ struct address answer_own_address(const struct answer *answer) {
 bool answer_route(const struct answer *answer, struct address *address) {
     uint16_t port = answer->address.port;
     if (port == 0) return false;
-    struct bytes settings = buffer_bytes(&answer->settings);
+    int64_t tls_port = text_number(text_part(answer_field(answer, "listener2"), "port"));
     int64_t own_port = text_number(text_part(own_line(answer), "port"));
-    bool is_tls_port = answer->has_tls && text_number(text_field(settings, "tls-port")) == port;
+    bool is_tls_port = answer->has_tls && tls_port == port;
     /* With both port and tls-port, the members may be listed with the one without TLS. */
     if (is_tls_port && address->port == own_port) address->port = port;
     if (!address_is_loopback(address)) return true;
     /* If we have used a port that the node does not have, a tunnel leads to it. */
-    bool is_direct = is_tls_port || own_port == port ||
-                     text_number(text_field(settings, "standalone-port")) == port ||
-                     text_number(text_field(settings, "cluster-client-port")) == port;
+    bool is_direct = is_tls_port || own_port == port || answer_number(answer, "tcp_port") == port;
     return is_direct && address_is_loopback(&answer->address);
 }
 

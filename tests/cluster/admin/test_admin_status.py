@@ -175,6 +175,7 @@ def test_lost_volumes_and_recovery():
                      "--password-file", f"{setup.path}/{user}-password")
     for admin in (through("all.example"), through("all.example", "app"), through("b.example")):
         expect(admin.run("cli", "SET", "key", "old").stdout, "OK\n", "ordinary use")
+    expect(setup.run("cli", "-h", "b.example", "ACL", "LOG").stdout.strip(), "", "the denials of the user app")
     setup.run("cli", "-h", "c.example", "CONFIG", "SET", "tls-auth-clients", "yes")
     await_text(setup, 1, "Serving, but degraded: c.example works in the cluster, but we cannot ask it: TLS")
 

@@ -21,13 +21,8 @@ static const char *const *const requests[] = {
                    "search"),
     [STATUS] = WORDS("RAFT", "STATUS"),
     [HEALTH] = WORDS("RAFT", "HEALTH"),
-    /* Node settings that should be equal, and the ports for answer_route(). None is a secret.
-     * maxmemory is not compared, because a percentage gives each machine its own value. */
-    [SETTINGS] =
-        WORDS("CONFIG", "GET", "client-output-buffer-limit", "maxclients", "maxmemory-clients",
-              "min-replicas-to-write", "port-mode", "raft-fsync", "raft-history", "raft-read-mode",
-              "replica-serve-stale-data", "save", "sentinel-master-name", "timeout",
-              "tls-auth-clients", "cluster-client-port", "standalone-port", "tls-port"),
+    /* The node settings that should be equal, and the ports for view_next_replica(). */
+    [SETTINGS] = WORDS("CONFIG", "GET", "@shared", "cluster-client-port", "standalone-port"),
     [KEYSPACE] = WORDS("INFO", "keyspace"),
     [CLUSTER_NODES] = WORDS("CLUSTER", "NODES"),
     [REBALANCE] = WORDS("CLUSTER", "REBALANCE", "STATUS"),
@@ -145,18 +140,16 @@ static unsigned further_steps(const struct answer *answer) {
     return 1u << CLUSTER_NODES | (leads ? 1u << REBALANCE : 0);
 }
 
-/* A node that has no users yet holds a login back, but replies -LOADING to other requests. */
-static void record_failure(struct answer *answer, enum failure failure, const char *error) {
-    struct bytes reason = bytes_of_text(error);
-    if (text_skip(&reason, "LOADING ")) {
-        failure = FAILURE_STARTING;
-        answer->awaits_bootstrap = text_skip(&reason, "bootstrapping");
-        error = answer->awaits_bootstrap        ? "it waits for the bootstrap"
-                : text_skip(&reason, "joining") ? "it has no data, and waits to be admitted"
-                                                : "it is starting, and cannot check a login yet";
-    }
-    answer->failure = failure;
-    snprintf(answer->error, sizeof(answer->error), "%s", error);
+/* A node holds a login back until it knows its users. Without one, it still replies with an error,
+ * which may name its state. */
+static void record_start(struct answer *answer, struct bytes reply) {
+    answer->failure = FAILURE_STARTING;
+    answer->awaits_bootstrap = text_skip(&reply, "LOADING bootstrapping");
+    snprintf(answer->error, sizeof(answer->error), "%s",
+             answer->awaits_bootstrap ? "it waits for the bootstrap"
+             : text_skip(&reply, "LOADING joining")
+                 ? "it has no data, and waits to be admitted"
+                 : "it runs, but checks no login until it has its data and a leader");
 }
 
 /* Only INFO and RAFT STATUS are needed. To choose a node, the user need not be allowed the latter.
@@ -165,7 +158,10 @@ static void fail_step(struct survey *survey, size_t index, enum step step, enum 
                       const char *error) {
     bool is_excused = survey->depth != FULL && failure == FAILURE_PERMISSION;
     if (survey->is_refresh || step > STATUS || (step == STATUS && is_excused)) return;
-    record_failure(&survey->view.answers[index], failure, error);
+    struct answer *answer = &survey->view.answers[index];
+    answer->failure = failure;
+    snprintf(answer->error, sizeof(answer->error), "%s", error);
+    if (strncmp(error, "LOADING ", 8) == 0) record_start(answer, bytes_of_text(error));
     survey->visits[index].awaited = 0;
 }
 
@@ -174,8 +170,7 @@ static void handle(struct survey *survey, size_t index, enum step step, const re
     struct visit *visit = &survey->visits[index];
     bool is_error = reply->type == REDIS_REPLY_ERROR;
     if (step == PROBE) {
-        if (is_error && strncmp(reply->str, "LOADING ", 8) == 0)
-            record_failure(answer, FAILURE_REFUSED, reply->str);
+        record_start(answer, bytes_of(reply->str, reply->len));
         return;
     }
     if (is_error)

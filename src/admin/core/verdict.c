@@ -125,11 +125,14 @@ static void append_named(char out[static FINDING_SIZE], struct bytes text, const
 }
 
 static void append_command(char out[static FINDING_SIZE], struct bytes list, const char *options) {
-    char copy[FINDING_SIZE] = "", *rest = copy;
-    const char *words[COMMAND_WORDS_MAX + 1] = {0};
+    char copy[FINDING_SIZE] = "";
+    const char *words[COMMAND_WORDS_MAX + 1] = {copy};
     append(copy, "%.*s", SPAN(list));
-    for (size_t i = 0; i < COMMAND_WORDS_MAX; i++)
-        words[i] = strsep(&rest, "\t");
+    for (size_t at = 0, count = 1; copy[at] != '\0' && count < COMMAND_WORDS_MAX; at++) {
+        if (copy[at] != '\t') continue;
+        copy[at] = '\0';
+        words[count++] = &copy[at + 1];
+    }
     struct buffer command = {0};
     bool is_ours = strcmp(words[0], "hamok") == 0;
     if (is_ours) text_append_command(&command, words + 1, options);

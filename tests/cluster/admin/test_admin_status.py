@@ -114,7 +114,8 @@ def test_last_release():
         for node in cluster:
             node.start()
         await_text(admin, 0, "Healthy: 3 nodes", "0.24.0")
-        expect(admin.run("set", "timeout", "7").returncode, 0, "a change in a mixed cluster")
+        done = admin.run("set", "timeout", "7")
+        check(done.returncode == 1 and "finish the upgrade first" in done.stderr, done)
         expect_backup(admin, 1)
         restart_and_wait(admin, cluster, cluster[1])
         restart_and_wait(admin, cluster, cluster[0])

@@ -85,7 +85,6 @@ static const struct {
      "Not serving: [no-agreement]",
      "no working leader"},
     {{OLD, "|" FINDING("restore", "stopped", 0, "", ""), OLD, ""}, 2, "Not serving: [restore]"},
-
     {{OLD, OUT "|" FINDING("upgrade", "stopped", 0, "", ""), OLD, ""}, 1, "stops it: [upgrade]"},
 
     /* Without RAFT HEALTH */

@@ -178,6 +178,7 @@ struct backup_result backup_take(const struct backup_request *request) {
 }
 
 void backup_abandon(void) {
+    // NOLINTNEXTLINE(bugprone-signal-handler): it makes only system calls.
     if (unfinished != NULL) directory_remove(unfinished);
 }
 

@@ -44,10 +44,10 @@ static int complain(const char *error, const char *advice) {
 /* NULL if REDIS_CLI has anything but such a program and connection options. */
 static const struct target *read_target(const struct address *node) {
     static struct buffer words;
-    char *text = (char *)formatted("%s", getenv("REDIS_CLI") ?: "");
-    const char *program = strtok(text, " \t\r\n") ?: "redis-cli", *word;
+    char *text = (char *)formatted("%s", getenv("REDIS_CLI") ?: ""), *rest;
+    const char *program = strtok_r(text, " \t\r\n", &rest) ?: "redis-cli", *word;
     do {
-        word = strtok(NULL, " \t\r\n");
+        word = strtok_r(NULL, " \t\r\n", &rest);
         buffer_append(&words, &word, sizeof(word));
     } while (word != NULL);
     const char *name = strrchr(formatted("/%s", program), '/') + 1;

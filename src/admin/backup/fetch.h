@@ -1,7 +1,8 @@
 /* fetch.h: one attempt to fetch a backup's files into a folder, with CLUSTER BACKUP or SYNC. */
 #pragma once
 
-#include "src/admin/backup/backup.h"
+#include "src/admin/backup/backup_request.h"
+#include "src/admin/core/backup_catalog.h"
 
 /* Set the first group, and zero the rest. */
 struct fetch {

@@ -909,6 +909,7 @@ static const struct command raft_commands[] = {
      .scope = SCOPE_NODE,
      .run = run_health,
      .arity = 2,
+     .level = LEVEL_OF_LOCAL_COMMANDS,
      COMMANDS_RAFT_ROW,
      .flags = RAFT_FLAGS | COMMAND_LOADING | COMMAND_STALE | COMMAND_IGNORES_PAUSE,
      .tips = "nondeterministic_output",

@@ -181,7 +181,8 @@ static void note_local_commands(struct rights *rights) {
         const char *name, *older;
     } rows[] = {{"config|check", "config|rewrite"},
                 {"config|export", "config|get"},
-                {"config|store", "config|rewrite"}};
+                {"config|store", "config|rewrite"},
+                {"raft|health", "raft|status"}};
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         const struct command *command = command_find(rights->registry, bytes_of_text(rows[i].name));
         if (command != NULL)

@@ -85,13 +85,9 @@ void node_settings_apply(const struct membership *cluster, const struct exports 
         if (agreement != EXPORTS_AGREE && !directive_has(directive, "machine"))
             progress("The data nodes have different values of %s. Check the new node's file.",
                      directive->name);
-        if (agreement == EXPORTS_DISPUTED) continue;
-        struct buffer old = *text;
-        *text = (struct buffer){0};
-        config_drop(buffer_bytes(&old), names.at[i], text);
-        buffer_clear(&old);
-        if (strcmp(names.at[i], directive->name) == 0)
-            buffer_append_bytes(text, buffer_bytes(&lines));
+        if (agreement != EXPORTS_DISPUTED &&
+            exports_merge(text, names.at[i], directive, buffer_bytes(&lines)))
+            progress("Replaced %s in the new node's file with the data nodes' value", names.at[i]);
     }
     buffer_clear(&lines);
 }
@@ -100,14 +96,16 @@ void node_settings_apply(const struct membership *cluster, const struct exports 
 
 /* Returns NULL, or why the node keeps its own value. */
 static const char *copy_setting(const struct target *target, const struct node *model,
-                                const struct node *added, const struct directive *directive) {
+                                const struct node *added, const struct directive *directive,
+                                bool is_new) {
     const char *name = directive->name, *value = request_setting(target, model, name);
     if (value == NULL) return "it cannot change while the node runs";
     const char *item = directive_has(directive, "secret") ? name : formatted("%s=%s", name, value);
     const struct directive *check = rewrite_ask(target, added, WORDS(item));
     if (check->edit[0] != '\0') return check->edit;
     if (check->problem[0] != '\0') return check->problem;
-    if (check->loss[0] != '\0') return formatted("with the others' value, it %s", check->loss);
+    if (check->loss[0] != '\0' && !is_new)
+        return formatted("with the others' value, it %s", check->loss);
     const char *error = request_try(target, added, WORDS("CONFIG", "SET", name, value)).error;
     if (error == NULL) progress("Copied %s from the other data nodes", name);
     return error;
@@ -116,7 +114,7 @@ static const char *copy_setting(const struct target *target, const struct node *
 /* Whether the node has the others' value afterwards. CONFIG SET of a cluster setting would change
  * all nodes. A secret may come from a file on one node, and from a line on another. */
 static bool align(const struct target *target, const struct exports *exports,
-                  const struct exports *own, const struct directive *directive) {
+                  const struct exports *own, const struct directive *directive, bool is_new) {
     const struct node *added = own->model;
     const char *name = directive->name;
     bool is_renaming = strcmp(name, "rename-command") == 0;
@@ -132,7 +130,8 @@ static bool align(const struct target *target, const struct exports *exports,
     bool differs = agree && !bytes_equal(buffer_bytes(&wanted), buffer_bytes(&present));
     buffer_clear(&wanted);
     buffer_clear(&present);
-    const char *obstacle = differs ? copy_setting(target, exports->model, added, directive) : NULL;
+    const char *obstacle =
+        differs ? copy_setting(target, exports->model, added, directive, is_new) : NULL;
     if (obstacle != NULL)
         progress("Warning: %s differs on %s. Edit its file, and restart it: %s", name, added->name,
                  obstacle);
@@ -172,7 +171,7 @@ static void store(const struct membership *cluster, const struct node *added, st
     if (count > 0) rewrite_node(&cluster->target, added, names->at);
 }
 
-bool node_settings_copy(const struct membership *cluster, const struct node *added) {
+bool node_settings_copy(const struct membership *cluster, const struct node *added, bool is_new) {
     const struct target *target = &cluster->target;
     if (added->answer == NULL || !rewrite_is_supported(added)) return true;
     if (!added->is_witness && request_try(target, added, WORDS("RAFT", "BARRIER")).reply == NULL)
@@ -191,7 +190,7 @@ bool node_settings_copy(const struct membership *cluster, const struct node *add
         find_names(target, &exports, own.texts[0], &names);
     }
     for (size_t i = 0; i < names.count; i++)
-        if (align(target, &exports, &own, &names.directives[i]))
+        if (align(target, &exports, &own, &names.directives[i], is_new))
             add_name(&equal, bytes_of_text(names.at[i]));
     store(cluster, added, &equal);
     return true;

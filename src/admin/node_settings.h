@@ -21,10 +21,12 @@ struct new_node {
     bool has_own_paths;  /* and addresses, as a folder of the set-up does */
 };
 
-/* Changes the text of its configuration, which may be empty, to the exported settings. */
+/* Brings the exported settings into the text of its configuration, which may be empty. */
 void node_settings_apply(const struct membership *cluster, const struct exports *exports,
                          struct new_node node, struct buffer *text);
 
 /* For a voter, which may have started with an older file: sets and stores the settings on which the
- * other data nodes agree, and stores the users. False if a node has not answered. */
-bool node_settings_copy(const struct membership *cluster, const struct node *added) MUST_USE;
+ * other data nodes agree, and stores the users. Unless it `is_new`, it keeps a value that protects
+ * its history. False if a node has not answered. */
+bool node_settings_copy(const struct membership *cluster, const struct node *added,
+                        bool is_new) MUST_USE;

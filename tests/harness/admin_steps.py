@@ -39,7 +39,7 @@ def start(members):
 
 
 @contextlib.contextmanager
-def adding(admin, *words):
+def adding(admin, *words, warning=""):
     """The block runs once the command waits for the node. It gets a function that reads up to a text."""
     with subprocess.Popen([PROGRAM, *admin.target, "add", "--timeout=60", *words], cwd=admin.directory, text=True,
                           env=admin.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
@@ -56,7 +56,7 @@ def adding(admin, *words):
         try:
             read("Waiting for")
             yield read
-            check(not re.search("redis-cli|differs", read("")) and process.wait() == 0, lines)
+            check(not re.search("redis-cli|differs", read("").replace(warning, "")) and process.wait() == 0, lines)
         finally:
             process.kill()
 

@@ -16,6 +16,7 @@ static struct addition {
     const char *name, *old_name; /* as the user gave them; old_name may be NULL */
     struct address address, old;
     bool replaces_itself, replaces_other;
+    bool is_new; /* it had none of the cluster's data at the start */
     int64_t timeout_seconds;
     int64_t earlier_ids; /* a bit for each member that had another address at the start */
     int refusals;        /* in a row */
@@ -63,6 +64,7 @@ static void prepare(const struct invocation *invocation) {
         check_old(node, is_witness, invocation_option(invocation, "--yes") != NULL);
     for (size_t i = 0; i < view->node_count && node == NULL; i++)
         add.earlier_ids |= 1LL << (view->nodes[i].id & 31);
+    add.is_new = step == ADD_JOIN || step == ADD_REPLACE || (node != NULL && !node->is_voter);
     if (step == ADD_FINISH) progress("%s is a working member already", node->name);
     if (step == ADD_JOIN || (step == ADD_REPLACE && node->state != NODE_JOINING))
         machine_prepare(&add.cluster, &add.address, is_witness);
@@ -119,7 +121,8 @@ static const char *advance(void) {
     case ADD_FINISH:
         break;
     }
-    return node_settings_copy(&add.cluster, node) ? NULL : "the settings of the data nodes";
+    return node_settings_copy(&add.cluster, node, add.is_new) ? NULL
+                                                              : "the settings of the data nodes";
 }
 
 static void await_voter(void) {

@@ -43,3 +43,44 @@ enum agreement exports_choose(const struct bytes *exports, size_t count,
     buffer_clear(&other);
     return agree ? EXPORTS_AGREE : is_needed ? EXPORTS_CHOSEN : EXPORTS_DISPUTED;
 }
+
+/* Returns whether the text had other lines for this key of config_edit.h than `lines` has. */
+static bool drop(struct buffer *text, const char *key, struct bytes lines) {
+    struct buffer old = *text, before = {0}, after = {0};
+    *text = (struct buffer){0};
+    config_drop(buffer_bytes(&old), key, text);
+    exports_find(buffer_bytes(&old), key, &before);
+    exports_find(lines, key, &after);
+    bool differs = before.size > 0 && !bytes_equal(buffer_bytes(&before), buffer_bytes(&after));
+    buffer_clear(&old);
+    buffer_clear(&before);
+    buffer_clear(&after);
+    return differs;
+}
+
+static bool drop_renamings(struct buffer *text, struct bytes lines) {
+    struct config_words words = {0};
+    struct buffer key = {0};
+    bool differs = false;
+    for (struct bytes rest = lines; config_next_with_key(&rest, "rename-command", &words);) {
+        if (words.count < 2) continue;
+        key.size = 0;
+        buffer_append_format(&key, "rename-command %.*s", SPAN(words.at[1]));
+        buffer_append_byte(&key, '\0');
+        differs |= drop(text, key.data, lines);
+    }
+    buffer_clear(&key);
+    config_words_clear(&words);
+    return differs;
+}
+
+bool exports_merge(struct buffer *text, const char *name, const struct directive *directive,
+                   struct bytes lines) {
+    bool is_renaming = strcmp(directive->name, "rename-command") == 0;
+    if (lines.size == 0 && !directive_has(directive, "before-join") &&
+        !directive_has(directive, "cluster"))
+        return false;
+    bool differs = is_renaming ? drop_renamings(text, lines) : drop(text, name, lines);
+    if (strcmp(name, directive->name) == 0) buffer_append_bytes(text, lines);
+    return differs;
+}

@@ -24,3 +24,9 @@ enum agreement {
  * of renamed commands the longest list does. */
 enum agreement exports_choose(const struct bytes *exports, size_t count,
                               const struct directive *directive, struct buffer *lines);
+
+/* Gives `text` the chosen lines in place of those for the directive, which it spells `name`. A line
+ * that no export has stays, unless the node could not take the others' value after its join. So
+ * does the renaming of another command. Returns whether a line was changed or removed. */
+bool exports_merge(struct buffer *text, const char *name, const struct directive *directive,
+                   struct bytes lines);

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from harness import build, nodes, scope
+from harness import build, nodes
 from harness.admin import Admin, SetUp
 from harness.admin_steps import accepted, adding, refuse, start, start_from_file, succeed, values
 from harness.checks import check, expect
@@ -33,13 +33,13 @@ def test_edits_survive_every_command(directory):
     included.write_text("user intern on >old\nset-max-intset-entries 7\ntimeout 3\n")
     for node in cluster.nodes:
         with node.config.open("a") as file:
-            file.write("hz 20\nmaxclients 99\nlfu-log-factor 3\nlfu-decay-time 5\ntimeout 4\nuser app on >old +@all\n"
-                       f"user gone on >old\nuser moved on >old\ninclude {included}\n")
+            file.write("hz 20\nslowlog-max-len 9\nlfu-log-factor 3\nlfu-decay-time 5\ntimeout 4\n"
+                       f"user app on >old +@all\nuser gone on >old\nuser moved on >old\ninclude {included}\n")
     with cluster as members:
-        admin, port = Admin.of(members), nodes.free_port([])
+        admin = Admin.of(members)
         edit(included, "user intern on >old\nset-max-intset-entries 7", "set-max-listpack-value 8")
         for node in members:
-            edit(node.config, "hz 20\nmaxclients 99\nlfu-log-factor 3\nlfu-decay-time 5\n",
+            edit(node.config, "hz 20\nslowlog-max-len 9\nlfu-log-factor 3\nlfu-decay-time 5\n",
                  "hz 30\ntcp-keepalive 7\nlfu-log-factor 4\nmaxmemory-samples 9\n")
             edit(node.config, "user gone on >old\nuser moved on >old\n", "user moved on >new\nuser fresh on >new\n")
         succeed(admin, "set", "timeout", "99", "hash-max-ziplist-entries", "11")
@@ -54,11 +54,11 @@ def test_edits_survive_every_command(directory):
         start(members[:2])
         for user in ("gone", "intern"):
             await_fact(lambda user=user: not accepted(members[0], user, "old"), f"{user} is deleted")
-        expect([accepted(members[1], user, "old", "new") for user in ("app", "moved", "fresh")], [["new"]] * 3, "logins")
-        wanted = {"hz": "30", "maxclients": values(members[2:], "maxclients")[0], "tcp-keepalive": "7", "timeout": "99",
-                  "lfu-log-factor": "4", "lfu-decay-time": "1", "maxmemory-samples": "9", "set-max-intset-entries": "512",
+        for user in ("app", "moved", "fresh"):
+            expect(accepted(members[1], user, "old", "new"), ["new"], user)
+        wanted = {"hz": "30", "slowlog-max-len": "128", "tcp-keepalive": "7", "timeout": "99", "lfu-log-factor": "4",
+                  "lfu-decay-time": "1", "maxmemory-samples": "9", "set-max-intset-entries": "512",
                   "set-max-listpack-value": "8", "hash-max-listpack-entries": "11"}
-        check(values(members[:2], "maxclients") != ["99"] * 2 and wanted.pop("maxclients") == "99", "a removed line")
         await_fact(lambda: all(values(members[:2], name) == [value] * 2 for name, value in wanted.items()), wanted)
 
 
@@ -155,11 +155,15 @@ def test_setup_with_changes_by_hand():
     succeed(setup, "set", "cluster-enabled", "no")
     for process in (first, setup.install("a.example")):
         subprocess.run([*process.command, "--check-config"], check=True, capture_output=True)
-    with adding(setup, "b.example"):
+    edit(common, "raft-history 24h", 'raft-history 24h\nhz 20\nmaxmemory 60%\nrename-command FLUSHDB ""')
+    with adding(setup, "b.example", warning="rename-command differs") as read:
         text = pathlib.Path(setup.path, "b.example/hamok.conf").read_text(encoding="utf-8")
         check("dir /var/lib/hamok\n" in text and "maxmemory 70%" in text and "sentinel-port 26380" in text, text)
-        check(not re.search("raft-history|stale-data|cluster-meet", text), text)
+        check("hz 20" in text and "FLUSHDB" in text and "cluster-meet" not in text, text)
         setup.start("b.example")
+        check("Replaced maxmemory" in read("is a voter"), "it names the line")
+    for name, value in (("raft-history", "0"), ("replica-serve-stale-data", "yes")):
+        expect(setup.run("cli", "-h", "b.example", "CONFIG", "GET", name).stdout.split(), [name, value], "joined")
     check("unknown command" in setup.run("cli", "-h", "b.example", "FLUSHALL").stdout, "FLUSHALL is disabled")
     check("user app" in pathlib.Path(setup.nodes["b.example"].command[1]).read_text(encoding="utf-8"), "the users")
     expect(len(setup.await_health("healthy")["findings"]), 2, "only the even number of voters is noted")
@@ -167,7 +171,7 @@ def test_setup_with_changes_by_hand():
 
 def test_new_member_without_a_setup(directory):
     (directory / "secret").write_text("0123456789hidden")
-    first = nodes.Node(build.SERVER, nodes.free_port([]), scope.directory() + "/node", ["--rename-command", "KEYS", "K"])
+    first = nodes.Node(build.SERVER, nodes.free_port([]), str(directory / "node"), ["--rename-command", "KEYS", "K"])
     use_file(first, 'rename-command FLUSHALL ""', "raft-unsealed-timeout 7000", f"raft-secret-file {directory}/secret",
              f"logfile {directory}/log", "raft-priority 1", "save 60 1", "user weak on nopass +@all -debug")
     first.start()

@@ -61,7 +61,8 @@ def test_permissions_and_contexts(directory):
             replies = [client.do(*words) for words in (["MULTI"], ["CONFIG", "SET", "lfu-log-factor", 4],
                                                        ["CONFIG", "STORE", "lfu-log-factor"], REQUESTS["check"],
                                                        REQUESTS["export"], ["EXEC"])][-1]
-        check(replies[:2] == ["+OK"] * 2 and replies[3] == text and "lfu-log-factor 4" in node.config.read_text(), replies)
+        expect(replies[:2] + replies[3:], ["+OK", "+OK", text], "the transaction")
+        check("lfu-log-factor 4" in node.config.read_text(), "the value that the transaction has set")
         for item in ("nonsense", "hz=5", "user:", "user:a b"):
             check(node.do("CONFIG", "STORE", item).startswith("-ERR CONFIG STORE takes"), item)
         node.config.write_text(node.config.read_text() + "rename-command NONSENSE hidden-other\n")

@@ -69,3 +69,33 @@ Test(admin_settings, chooses_the_lines_for_a_new_member) {
         buffer_clear(&lines);
     }
 }
+
+static const struct {
+    const char *spelling, *name, *flags, *text, *lines, *merged;
+    bool is_changed;
+} merges[] = {
+    {"hz", "hz", "", "a 1\n", "hz 2\n", "a 1\nhz 2\n", false},
+    {"hz", "hz", "", " HZ 2\na 1\n", "hz 2\n", "a 1\nhz 2\n", false},
+    {"hz", "hz", "", "hz 1\n", "hz 2\n", "hz 2\n", true},
+    {"hz", "hz", "", "hz 1\n", "", "hz 1\n", false},
+    {"alias", "hz", "", "alias 1\nhz 2\n", "hz 2\n", "hz 2\n", true},
+    {"protected-mode", "protected-mode", "before-join", "protected-mode no\n", "", "", true},
+    {"maxmemory", "maxmemory", "cluster", "maxmemory 70%\n", "", "", true},
+    {"rename-command", "rename-command", "before-join", "rename-command a b\n", "",
+     "rename-command a b\n", false},
+    {"rename-command", "rename-command", "before-join", "rename-command A b\nrename-command c d\n",
+     "rename-command a e\n", "rename-command c d\nrename-command a e\n", true},
+};
+
+Test(admin_settings, keeps_lines_that_only_the_new_file_has) {
+    for (size_t i = 0; i < COUNT_OF(merges); i++) {
+        struct directive directive = {merges[i].name, merges[i].flags};
+        struct buffer text = {0};
+        buffer_append_bytes(&text, bytes_of_text(merges[i].text));
+        bool is_changed =
+            exports_merge(&text, merges[i].spelling, &directive, bytes_of_text(merges[i].lines));
+        cr_expect_eq(is_changed, merges[i].is_changed, "%zu", i);
+        cr_expect(text_is(buffer_bytes(&text), merges[i].merged), "%zu: %.*s", i, SPAN(text));
+        buffer_clear(&text);
+    }
+}

@@ -180,6 +180,10 @@ static struct bytes shown_argument(struct server *server, const struct replica_o
     struct secret secret = secret_of(observed);
     bool is_value = strcmp(observed->command->name, "config|set") == 0 && at >= 3 && at % 2 == 1;
     enum config_id id = is_value ? config_find(observed->args[at - 1]) : CONFIG_ROW_COUNT;
+    const char *sign = strcmp(observed->command->name, "config|check") == 0 && arg.size > 0
+                           ? memchr(arg.data, '=', arg.size)
+                           : NULL;
+    if (sign != NULL) id = config_find(bytes_slice(arg, 0, (size_t)(sign - arg.data)));
     bool is_secret = id != CONFIG_ROW_COUNT && (config_rows[id].flags & CONFIG_SECRET) != 0;
     if (is_secret || (at >= secret.from && at < secret.until)) return BYTES("(redacted)");
     return arg;

@@ -66,7 +66,7 @@ def test_permissions_and_contexts(directory):
         for item in ("nonsense", "hz=5", "user:", "user:a b"):
             check(node.do("CONFIG", "STORE", item).startswith("-ERR CONFIG STORE takes"), item)
         node.config.write_text(node.config.read_text() + "rename-command NONSENSE hidden-other\n")
-        shown = [describe(node, "masterauth", "rename-command"), node.do("CONFIG", "STORE", "hz"),
+        shown = [describe(node, "masterauth=hidden", "rename-command"), node.do("CONFIG", "STORE", "hz"),
                  node.do("CONFIG", "GET", "@shared"), node.do("SLOWLOG", "GET", 128)]
         check("rename-command line is wrong" in shown[1] and "timeout" in shown[2], shown)
         node.do("ECHO", "end")

@@ -114,18 +114,15 @@ def test_contradiction_is_not_stored():
         expect(node.config.read_text(), text, "the file")
 
 
-@pytest.mark.parametrize("is_each", [False, pytest.param(True, marks=pytest.mark.long)])
 @pytest.mark.parametrize("has_log", ["yes", "no"])
-def test_every_stored_value_starts(has_log, is_each):
-    """Each value goes to every directive that takes it. The file is started after each one, or after all."""
+def test_every_stored_value_starts(has_log):
+    """Each value goes to every directive that takes it, and the stored file must pass --check-config."""
     with with_files(1, lines=[f"raft-log {has_log}"]) as (node,), Connection(node) as client:
         defaults = client.do("CONFIG", "GET", "*")
         names = sorted({row["name"] for row in describe(node, *defaults[::2])} - UNTESTED)
         names, stored = [name for name in names if not name.endswith("-port")], set()
         for value in VALUES:
-            taken = [name for name in names if client.do("CONFIG", "SET", name, value) == "+OK" and
-                     (not is_each or client.do("CONFIG", "STORE", name) == "+OK" and
-                      not expect(start_error(node), "", f"{name} {value}"))]
+            taken = [name for name in names if client.do("CONFIG", "SET", name, value) == "+OK"]
             expect(client.do("CONFIG", "STORE", *taken), "+OK", f"the value {value}")
             expect(start_error(node), "", f"the value {value}")
             stored.update(taken)

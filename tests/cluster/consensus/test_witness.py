@@ -272,7 +272,8 @@ def test_initial_data():
 ANSWERED = """
 acl|cat acl|dryrun acl|genpass acl|getuser acl|list acl|log acl|users acl|whoami auth client|capa client|getname
 client|id client|info client|kill client|list client|no-evict client|no-touch client|reply client|setinfo client|setname
-command debug discard echo exec hello info lolwut monitor multi ping quit raft|nodes raft|snapshot raft|status reset
+command debug discard echo exec hello info lolwut monitor multi ping quit raft|health raft|nodes raft|snapshot
+raft|status reset
 role select shutdown time unwatch bgrewriteaof""".split()
 ANSWERED_CONTAINERS = ("command|", "commandlog|", "config|", "latency|", "slowlog|")
 

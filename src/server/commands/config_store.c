@@ -330,13 +330,20 @@ static void reply_outcome(struct command_call *call, const char *name, bool is_d
                        error->data);
 }
 
+/* Whether other sources can add to the written lines, so that the files do not give the running
+ * value. That difference is no edit. */
+static bool may_combine(const struct config *files, enum config_id id) {
+    return id == CONFIG_SAVE_ROW ||
+           (id == CONFIG_CLIENT_OUTPUT_BUFFER_LIMIT_ROW && files->values[id].is_argument);
+}
+
 static void note_rewrite(const struct command_call *call, const struct config *next) {
     struct server *server = call_server(call);
     struct config running;
     config_init(&running);
     take_config(&running, call, 0);
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
-        if (config_hash(next, id) == config_hash(&running, id))
+        if (config_hash(next, id) == config_hash(&running, id) || may_combine(next, id))
             server->config.values[id].stored_hash = config_hash(next, id);
     config_clear(&running);
 }
@@ -412,6 +419,9 @@ static void finish_store(struct file_work *work, struct command_call *call) {
         take_config(&running, call, 0);
         config_edits_init(&edits, call, &work->config, buffer_bytes(&work->text), &running);
         config_edits_settle(&edits, &work->items);
+        for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
+            if (work->items.has_row[id] && may_combine(&work->config, id))
+                call_server(call)->config.values[id].stored_hash = config_hash(&work->config, id);
         config_edits_clear(&edits);
         config_clear(&running);
     }

@@ -287,8 +287,8 @@ static size_t size_after_includes(struct bytes text) {
 
 static void write_item(const struct config *config, const struct config *files, enum config_id id,
                        struct buffer *out) {
-    /* Save points add up, also across files. */
-    if (id == CONFIG_SAVE_ROW && files->included.size > 0 && config->values[id].size > 0)
+    /* Save points add up, also with those of included files and of HAMOK_DEFAULTS. */
+    if (id == CONFIG_SAVE_ROW && files->values[id].given && config->values[id].size > 0)
         buffer_append_format(out, "save \"\"\n");
     if (!is_never_written(config, id)) write_directive(config, id, out);
 }

@@ -104,6 +104,20 @@ def test_edit_of_the_same_item(directory):
         succeed(admin, "set", "timeout", "10")
 
 
+@pytest.mark.parametrize("arguments, added", [([], ""), (["--save", "70 7"], " 70 7")])
+def test_save_points_from_outside_the_file(monkeypatch, arguments, added):
+    monkeypatch.setenv("HAMOK_DEFAULTS", "save 60 6")
+    with with_files(1, arguments) as (node,):
+        admin = Admin.of([node])
+        succeed(admin, "set", "save", "100 1")
+        succeed(admin, "set", "save", "200 2")
+        node.do("CONFIG", "SET", "save", "300 3")
+        node.do("CONFIG", "REWRITE")
+        succeed(admin, "set", "save", "400 4")
+        start([node])
+        expect(values([node], "save"), ["400 4" + added], "the save points")
+
+
 def test_edits_of_an_acl_file(directory):
     users = directory / "users.acl"
     users.write_text("# The application\r\nuser app on >old +@all\r\nuser gone on >old\r\nuser moved on >old\r\n")

@@ -96,7 +96,11 @@ bool setup_is_witness(const char *setup, const char *host) {
 bool setup_has_tls(const char *setup) {
     const char *common = common_path(setup);
     if (text_number(value_of(common, "tls-port")) > 0) return true;
-    if (access(formatted("%s/ca.crt", setup), F_OK) == 0) check_text(common);
+    if (access(formatted("%s/ca.crt", setup), F_OK) != 0) return false;
+    check_text(common);
+    if (lookup(common, "tls-port") == NULL && lookup(common, "include") != NULL)
+        misuse("put that line into common.conf, or \"tls-port 0\" if the nodes have no TLS",
+               "%s has no tls-port, and an included file is not read here", common);
     return false;
 }
 

@@ -62,6 +62,7 @@ def test_added_machine(directory):
 
     common = (clean / "common.conf").read_text()
     for text, cause in ((common.encode("utf-16"), "UTF-16"), (f"{common}port 0 # TLS only".encode(), "a comment"),
+                        (re.sub("(?m)^tls-.*", "include /etc/hamok/tls.conf", common).encode(), "an included file"),
                         (common.replace("tls-port ", "tls-port\u00a0").encode(), "no-break space")):
         (clean / "common.conf").write_bytes(text)
         done = init(clean, "--add", "d.example")

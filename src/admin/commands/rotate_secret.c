@@ -27,16 +27,17 @@ static const char *pending_path(const struct target *target, const struct view *
     return formatted("raft-secret-%.8s.next", secret_hash(formatted("%.*s", SPAN(group))));
 }
 
-static bool is_absent(const struct node *node) {
-    return node->answer == NULL || !node->is_voter || members_is_lost(node);
+static bool is_absent(const struct node *node, bool needs_leader) {
+    return node->answer == NULL || !node->is_voter || members_is_lost(node) ||
+           (needs_leader && (node->state == NODE_NOT_READY || node->state == NODE_LOADING));
 }
 
 /* Whether a node has the secret of an interrupted rotation. */
-static bool has_begun(const struct target *target, const struct view *view) {
+static bool has_begun(const struct target *target, const struct view *view, bool needs_leader) {
     if (view->shards[0].reporter == NULL) return false;
     const char *pending = secret_read_file(pending_path(target, view));
     for (size_t i = 0; pending != NULL && i < view->node_count; i++) {
-        if (is_absent(&view->nodes[i])) continue;
+        if (is_absent(&view->nodes[i], needs_leader)) continue;
         const char *secret = request_setting(target, &view->nodes[i], "raft-secret");
         if (secret != NULL && strcmp(secret, pending) == 0) return true;
     }
@@ -44,24 +45,24 @@ static bool has_begun(const struct target *target, const struct view *view) {
 }
 
 /* Otherwise the fault is more likely in this program's connection. */
-static bool reaches_majorities(const struct view *view) {
+static bool reaches_majorities(const struct view *view, bool needs_leader) {
     for (const struct shard *shard = view->shards; shard < view->shards + view->shard_count;
          shard++) {
         int lead = 0;
         for (size_t i = shard->first; i < shard->first + shard->count; i++)
-            if (view->nodes[i].is_voter) lead += is_absent(&view->nodes[i]) ? -1 : 1;
+            if (view->nodes[i].is_voter) lead += is_absent(&view->nodes[i], needs_leader) ? -1 : 1;
         if (lead <= 0) return false;
     }
     return true;
 }
 
 /* Returns their names, each after a space, or NULL. The shards no longer index the nodes. */
-static const char *remove_absent(struct view *view) {
+static const char *remove_absent(struct view *view, bool needs_leader) {
     const char *names = NULL;
     size_t kept = 0;
     for (size_t i = 0; i < view->node_count; i++) {
         const struct node *node = &view->nodes[i];
-        if (is_absent(node))
+        if (is_absent(node, needs_leader))
             names = formatted("%s %s", names == NULL ? "" : names, node->name);
         else
             view->nodes[kept++] = *node;
@@ -74,9 +75,13 @@ static int run(const struct invocation *invocation) {
     const struct target *target = target_open(invocation);
     static struct view view; /* reachable for a leak checker */
     view = survey(target);
+    /* A node without a leader shows no secret to a client without credentials. */
+    bool needs_leader = target->password == NULL && reaches_majorities(&view, true);
     /* A lost member cannot be replaced while the others have different secrets. */
     const char *absent =
-        reaches_majorities(&view) && has_begun(target, &view) ? remove_absent(&view) : NULL;
+        reaches_majorities(&view, needs_leader) && has_begun(target, &view, needs_leader)
+            ? remove_absent(&view, needs_leader)
+            : NULL;
     const struct node *end = view.nodes + view.node_count;
     const struct node *without_file = rewrite_check(target, &view, NULL, WORDS("raft-secret"));
     if (without_file != NULL)
@@ -103,12 +108,11 @@ static int run(const struct invocation *invocation) {
     if (target->setup != NULL) setup_set(target->setup, "raft-secret", secret, false);
     file_remove(path);
     if (absent != NULL)
-        fail(
-            formatted(
-                "if they run, repeat the command. Otherwise copy the line raft-secret from another "
-                "node's file into theirs. If a machine is lost, see: %s",
-                HAMOK("status")),
-            "all members have the new secret, except%s", absent);
+        fail(formatted("if they serve, repeat the command. Otherwise copy the line raft-secret "
+                       "from another "
+                       "node's file into theirs. If a machine is lost, see: %s",
+                       HAMOK("status")),
+             "all members have the new secret, except%s", absent);
     progress("All nodes have the new secret in their files. If the old one has leaked, restart "
              "them one by one, which closes the old connections.");
     return 0;

@@ -218,6 +218,22 @@ def test_interrupted_rotation():
             secrets.add(secret)
 
 
+@pytest.mark.no_sanitizers
+def test_restart_during_a_rotation():
+    """The node returns with the old secret, so it has no leader, and shows no secret to an anonymous client."""
+    with with_files(3, ["--raft-secret", "hidden"]) as members:
+        admin, (*others, last) = Admin.of(members), sorted(members, key=lambda node: node.address)
+        admin.await_health("healthy")
+        check(admin.run_killed(("STORE", 1), "rotate-secret"), "it is interrupted")
+        last.kill()
+        last.start()
+        wait_until(lambda: b"raft_num_nodes:3" in last.ask("INFO raft"), "the node answers", members)
+        nodes.wait_until_served(others)
+        refuse(admin, f"except 127.0.0.1:{last.address[1]}", "rotate-secret")
+        (secret,) = set(values(others, "raft-secret"))
+        check(all(secret in node.config.read_text() for node in others), "the files")
+
+
 @pytest.mark.isolated
 def test_setup():
     setup = SetUp("a.example", "b.example", "--witness", "c.example")

@@ -449,13 +449,24 @@ static bool accept_items(struct command_call *call, bool takes_values, bool *has
     return true;
 }
 
+/* Until the node has loaded its log, its cluster settings are defaults or old values. */
+static bool names_unknown_setting(const struct command_call *call) {
+    const struct server *server = call_server(call);
+    if (replica_state(server->replica) == REPLICA_RUNNING || config_is_witness(&server->config))
+        return false;
+    for (uint32_t i = 2; i < call->count; i++)
+        if ((config_rows[read_item(call->args[i]).id].flags & CONFIG_CLUSTER) != 0) return true;
+    return false;
+}
+
 void config_store_run_store(struct command_call *call) {
     struct server *server = call_server(call);
     bool has_users;
     if (!accept_items(call, false, &has_users)) return;
     if (server->config_path.size == 0 && !(has_users && has_acl_file(&server->config)))
         reply_error(call->reply, no_file);
-    else if (server->startup->has_edits || (has_users && !server_knows_users(server)))
+    else if (server->startup->has_edits || (has_users && !server_knows_users(server)) ||
+             names_unknown_setting(call))
         reply_error(call->reply, commands_still_loading);
     else
         file_command_run(call, (struct file_steps){prepare_store, store_items, finish_store}, NULL);

@@ -93,6 +93,16 @@ def test_witness_and_node_without_a_leader():
             lost.kill()
 
 
+def test_node_that_does_not_know_the_settings():
+    node = with_files(2, lines=["requirepass word", "maxmemory-policy allkeys-lru"]).nodes[0]
+    node.start()
+    wait_until(lambda: node.ask("PING"), "the node answers", [node])
+    with Connection(node) as client:
+        client.do("AUTH", "word")
+        check(client.do("CONFIG", "STORE", "maxmemory-policy").startswith("-LOADING"), node.config.read_text())
+        expect(client.do("CONFIG", "STORE", "hz"), "+OK", "a node setting")
+
+
 @pytest.mark.parametrize("words", [("STORE", "cluster-enabled"), ("REWRITE",)])
 def test_cluster_mode_ends(directory, words):
     (directory / "more.conf").write_text("cluster-slots 0-16383\n")

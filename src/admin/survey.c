@@ -346,7 +346,8 @@ struct address survey_data_node(const struct target *target, enum survey_choice 
         refuse_outsider(target, &view);
         const struct node *node = choose(&view, choice);
         if (node == NULL) survey_fail(&view);
-        address = route_to(node);
+        address = choice == SURVEY_SERVING ? route_to(node)
+                                           : view_client_route(&view, node, choice == SURVEY_ANY);
         for (const struct node *each = view.nodes; each < view.nodes + view.node_count; each++) {
             struct address other = route_to(each);
             bool is_usable = each->answer != NULL || each->failure == FAILURE_PERMISSION;

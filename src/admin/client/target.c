@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/admin/secrets.h"
 #include "src/admin/setup.h"
 #include "src/admin/terminal.h"
 
@@ -54,7 +55,9 @@ static bool default_setup_applies(void) {
     if (!may_exist(DEFAULT_SETUP)) return false;
     if (!has(OPTION_HOST)) return true;
     struct address address = named_host(DEFAULT_PORT);
-    if (may_exist(formatted(DEFAULT_SETUP "/%s", address.host))) return true;
+    if (may_exist(formatted(DEFAULT_SETUP "/%s", address.host)) ||
+        strcmp(secret_read_file(DEFAULT_SETUP "/client-name") ?: "", address.host) == 0)
+        return true;
     if (!has_any(OPTION_PASSWORD, OPTION_PASSWORD_FILE) && options_password_variable() == NULL &&
         !has_any(OPTION_CA, OPTION_CA_DIRECTORY) && !has(OPTION_INSECURE) &&
         setup_has_tls(DEFAULT_SETUP))

@@ -181,8 +181,8 @@ static struct finding read_finding(const struct judge *judge, const struct censu
     /* A node knows neither of the other shards, nor that the others serve without it. */
     if (finding.severity == HEALTH_SEVERITY_STOPPED) finding.severity = census->outage;
     int limit = member_severity(census, sender);
-    if (census->shard->serves && !works(sender) && finding.severity > limit)
-        finding.severity = limit;
+    bool is_left_out = !works(sender) && sender->answer != census->shard->reporter;
+    if (census->shard->serves && is_left_out && finding.severity > limit) finding.severity = limit;
     append_named(finding.text, text_field(fields, "text"), sender->name);
     read_advice(&finding, fields, sender, judge->options);
     return finding;
@@ -442,7 +442,7 @@ static void judge_outsiders(struct judge *judge) {
 
 /* A node that only we cannot reach does not harm the cluster, but a failed TLS handshake locks out
  * its clients too. Without the answer of any data node, the health is unknown. So is that of a
- * shard that hangs, which the others notice late. */
+ * shard that hangs or has exited, which the others notice late. */
 static int access_severity(const struct view *view, const struct node *node) {
     bool has_answer = false, has_data_answer = false;
     for (const struct node *each = view->nodes; each < view->nodes + view->node_count; each++) {
@@ -451,8 +451,9 @@ static int access_severity(const struct view *view, const struct node *node) {
         has_data_answer |= has_told && !each->is_witness;
     }
     if (node->state == NODE_BOOTSTRAPPING) return HEALTH_SEVERITY_STOPPED;
-    if (node->failure == FAILURE_TIMEOUT && view->shard_count > 1 &&
-        view->shards[node->shard].reporter == NULL)
+    bool is_silent = node->failure == FAILURE_TIMEOUT ||
+                     (node->failure == FAILURE_NETWORK && strstr(node->error, "refused") != NULL);
+    if (is_silent && view->shard_count > 1 && view->shards[node->shard].reporter == NULL)
         return SEVERITY_UNKNOWN;
     if (!has_answer || (!has_data_answer && node->state != NODE_DOWN)) return SEVERITY_UNKNOWN;
     return node->failure == FAILURE_TLS ? HEALTH_SEVERITY_DEGRADED : HEALTH_SEVERITY_NOTE;

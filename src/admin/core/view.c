@@ -233,6 +233,8 @@ static void add_group(struct view *view, const struct answer *reporter, struct b
     /* A leader needs a moment to notice that it has lost its quorum. */
     size_t voters = 0, down = 0;
     for (size_t i = shard->first; i < view->node_count; i++) {
+        /* The reporter may have answered at two addresses. */
+        if (is_same_node(view->nodes[i].answer, reporter)) shard->reporter = view->nodes[i].answer;
         voters += view->nodes[i].is_voter;
         down += view->nodes[i].is_voter && view->nodes[i].state == NODE_DOWN;
     }
@@ -366,13 +368,15 @@ const struct address *view_address(const struct node *node) {
 }
 
 static void name_node(const struct view *view, struct node *node) {
-    const struct address *address = view_address(node);
+    struct address address = *view_address(node);
     size_t uses = 0;
     for (size_t i = 0; i < view->node_count; i++)
-        uses += strcmp(view_address(&view->nodes[i])->host, address->host) == 0;
-    bool has_port = uses > 1 || (view->outsider_count > 0 && address->port != DEFAULT_PORT);
+        uses += strcmp(view_address(&view->nodes[i])->host, address.host) == 0;
+    /* A name with several addresses may stand for both members and outsiders. */
+    if (view->outsider_count > 0 && address.ip[0] != '\0') strcpy(address.host, address.ip);
+    bool has_port = uses > 1 || (view->outsider_count > 0 && address.port != DEFAULT_PORT);
     snprintf(node->name, sizeof(node->name), "%s",
-             has_port ? address_text(address).text : address->host);
+             has_port ? address_text(&address).text : address.host);
 }
 
 void view_build(struct view *view, int64_t unix_seconds) {
@@ -425,6 +429,30 @@ const struct node *view_data_node(const struct view *view) {
     for (size_t i = 1; i < view->node_count; i++)
         if (fitness(&view->nodes[i]) > fitness(best)) best = &view->nodes[i];
     return fitness(best) > 0 ? best : NULL;
+}
+
+/* DBSIZE or FLUSHALL covers all shards on a standalone port, and one shard on a cluster port. */
+struct address view_client_route(const struct view *view, const struct node *node, bool takes_any) {
+    const struct answer *named = NULL, *best = NULL;
+    int best_fitness = 0;
+    for (const struct answer *seed = view->answers; seed < view->answers + view->answer_count;
+         seed++) {
+        if (!seed->is_seed || seed->failure != FAILURE_NONE) continue;
+        if (named == NULL || is_same_node(node->answer, seed)) named = seed;
+        for (const struct node *each = view->nodes; each < view->nodes + view->node_count; each++)
+            if (is_same_node(each->answer, seed) && answer_has(seed, "raft_serves", "1") &&
+                fitness(each) > best_fitness) {
+                best = seed;
+                best_fitness = fitness(each);
+            }
+    }
+    if (takes_any && best != NULL) return best->address;
+    if (node->answer == NULL) return node->address;
+    struct address address = node->answer->address;
+    if (named != NULL && named->address.port != answer_own_address(named).port &&
+        !bytes_equal(answer_field(named, "redis_mode"), answer_field(node->answer, "redis_mode")))
+        address.port = named->address.port;
+    return address;
 }
 
 /* A leader lists its followers as replicas too, with their ports for our kind of connection. */

@@ -89,6 +89,9 @@ const struct node *view_leader(const struct view *view, size_t shard);
 /* The best data node for a client, or NULL. It serves if any does. As a last resort, it is one that
  * has accepted our login, but does not allow the user to survey it. */
 const struct node *view_data_node(const struct view *view);
+/* Where a client reaches that node, on the kind of port that the target names. With `takes_any`, a
+ * data node that serves is preferred if the target names it, because it may be in another shard. */
+struct address view_client_route(const struct view *view, const struct node *node, bool takes_any);
 
 struct redis_replica {
     struct address address;

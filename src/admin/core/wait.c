@@ -85,6 +85,8 @@ bool wait_look(struct wait *wait, const struct view *view, const struct verdict 
         snprintf(wait->awaited, FINDING_SIZE, "%s",
                  view->is_split ? "one of the two clusters to stop"
                                 : "the group to join a cluster");
+    if (wait->awaited[0] == '\0' && verdict->findings[0].severity >= HEALTH_SEVERITY_SOME_KEYS)
+        snprintf(wait->awaited, FINDING_SIZE, "all keys to be served");
     if (wait->awaited[0] != '\0') {
         wait->processes.size = 0;
         return false;

@@ -121,7 +121,7 @@ bool session_is_outdated(struct replica *replica, struct session *session) {
     if (session->queue.count > 0) return true;
     bool can_catch_up = replica->state == REPLICA_RUNNING && replica->known_leader != 0 &&
                         !replica->config.is_witness && !replica_is_halted(replica) &&
-                        replica_outage(replica) != OUTAGE_OWN_DISK;
+                        !replica->is_removed && replica_outage(replica) != OUTAGE_OWN_DISK;
     if (!can_catch_up || replica_may_read_at_once(replica)) return false;
     /* One barrier serves all commands that arrived before it began. */
     if (session->freshness_barrier == 0 || session->freshness_bytes != session->input_bytes) {

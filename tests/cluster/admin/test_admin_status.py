@@ -57,9 +57,11 @@ def test_single_node():
     admin.run("cli", "-n", "3", "SET", "c", "3")
     expect([(each["id"], each["keys"]) for each in admin.status()["nodes"]], [(1, 3)], "the ID and the keys")
     admin.run("cli", "ACL", "SETUSER", "old", "on", ">secret", "+info", "+raft|status")
-    await_text(Admin.of([node], REDISCLI_AUTH="secret", HAMOK_USER="old"), 0, "Healthy", "not fully checked")
+    old = Admin.of([node], REDISCLI_AUTH="secret", HAMOK_USER="old")
+    await_text(old, 0, "Healthy")
     admin.run("cli", "CONFIG", "SET", "maxmemory-policy", "volatile-lru", "maxmemory", "1")
-    await_text(admin, 2, "Refusing writes: the memory of 127.0.0.1 is full")
+    for each in (admin, old):
+        await_text(each, 2, "Refusing writes: the memory of 127.0.0.1 is full")
 
 
 @pytest.mark.no_sanitizers
@@ -121,12 +123,28 @@ def test_last_release():
         restart_and_wait(admin, cluster, cluster[0])
 
 
+@pytest.mark.cluster(nodes=3)
+def test_removed_node(cluster):
+    leader, removed = cluster.leader(), cluster.follower()
+    leader.do("ACL", "SETUSER", "admin", "on", ">secret", "+@all")
+    admin = Admin.of([removed], REDISCLI_AUTH="secret", HAMOK_USER="admin")
+    members = admin.await_health("healthy")["nodes"]
+    number = next(node["id"] for node in members if node["address"].endswith(f":{removed.address[1]}"))
+    expect(leader.do("RAFT", "REMOVE", number), "+OK", "RAFT REMOVE")
+    await_text(admin, 0, "Removed from the cluster, but still running")
+
+
 def test_shards():
     with shards.Shards(build.SERVER, [1, 1], spread=True) as (first, second):
         admin = Admin.of(first)
         await_text(admin, 0, "Healthy: 2 shards", "has 8192 slots: 8192-16383")
         expect([shard["slot_ranges"] for shard in admin.status()["shards"]], ["0-8191", "8192-16383"], "the slots")
         expect_backup(admin, 3, "--merge")
+        second[0].kill()
+        expect(admin.run("status").returncode, 2, "a shard that has just been killed")
+        second[0].start()
+        done = admin.run("status", "--wait", "healthy")
+        expect(done.returncode, 0, done)
         process.suspend(second[0])
         expect(admin.run("status").returncode, 2, "a shard that has just hung")
         second[0].kill()
@@ -176,6 +194,9 @@ def test_lost_volumes_and_recovery():
                      "--password-file", f"{setup.path}/{user}-password")
     for admin in (through("all.example"), through("all.example", "app"), through("b.example")):
         expect(admin.run("cli", "SET", "key", "old").stdout, "OK\n", "ordinary use")
+    nearby = Admin("-h", "all.example", REDISCLI_AUTH="of another server")
+    nearby.directory = os.path.dirname(setup.path)
+    expect(nearby.run("cli", "GET", "key").stdout, "old\n", "the client name belongs to ./hamok-setup, with its TLS")
     expect(setup.run("cli", "-h", "b.example", "ACL", "LOG").stdout.strip(), "", "the denials of the user app")
     setup.run("cli", "-h", "c.example", "CONFIG", "SET", "tls-auth-clients", "yes")
     await_text(setup, 1, "Serving, but degraded: c.example works in the cluster, but we cannot ask it: TLS")

@@ -1,6 +1,7 @@
 /* test_verdict.c: from the answers of three nodes to the text and exit status of `hamok status`,
  * and to the end of its wait. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "src/admin/core/report.h"
 #include "src/admin/core/text.h"
@@ -55,6 +56,10 @@ static const struct {
      1,
      "degraded: own",
      "[x]"},
+    {{"raft_disk_state:full|" FINDING("disks-full", "no-writes", 0, "", ""), "raft_disk_state:full",
+      "", ""},
+     2,
+     "Refusing writes: [disks-full]"},
     {{"", "|" FINDING("lagging", "degraded", 3, "lagging", ""), "", ""}, 0, "Healthy"},
     {{"|" FINDING("down", "at-risk", 2, "down", ""), "", "", ""}, 0, "Healthy"},
     {{"", OUT "|" FINDING("no-commit", "stopped", 0, "", ""), "", ""},
@@ -199,6 +204,11 @@ static const struct {
     {"no leader", {"", "", "", ""}, {"", OUT OLD, "", ""}, 0, "b (not ready)"},
     {"indexes", {"", "", "", ""}, {"", "search_indexes_scanning:1" OLD, "", ""}, 0, "b (indexing)"},
     {"a learner", {"", "", "", ""}, {"", "", "", "voting=no"}, 0, "b (catching up)"},
+    {"slots that are not served yet",
+     {"", "", "", ""},
+     {"|" FINDING("slots-vacant", "some-keys", 0, "", ""), "", "", ""},
+     0,
+     "all keys to be served"},
     {"TLS", {"", TLS, "", ""}, {"", TLS, "", ""}, 0, "b (tls)"},
 };
 
@@ -218,4 +228,53 @@ Test(verdict, wait_ends_when_all_have_caught_up) {
                          wait_cases[i].name, wait.awaited);
         wait_clear(&wait);
     }
+}
+
+/* Adds the answer of a node on another port, as the only one that the user has named. */
+static struct address_text route_from(int id, const char *mode, bool needs_leader) {
+    struct view view = {0};
+    for (int member = 1; member <= 3; member++) {
+        add_answer(&view, member, "raft_serves:1\nredis_mode:cluster", "");
+        view.answers[member - 1].is_seed = false;
+    }
+    add_answer(&view, id, mode, "");
+    view.answers[3].address = (struct address){"all", 2};
+    struct answer seed = view.answers[3]; /* A survey has the seeds first. */
+    view.answers[3] = view.answers[0];
+    view.answers[0] = seed;
+    view_build(&view, 0);
+    cr_assert_eq(view_leader(&view, 0), &view.nodes[0]);
+    struct address address = view_client_route(&view, &view.nodes[0], !needs_leader);
+    view_clear(&view);
+    return address_text(&address);
+}
+
+Test(verdict, clients_keep_their_node_and_kind_of_port) {
+    const char *standalone = "raft_serves:1\nredis_mode:standalone";
+    cr_expect_str_eq(route_from(2, standalone, false).text, "all:2");
+    cr_expect_str_eq(route_from(2, standalone, true).text, "a:2");
+    cr_expect_str_eq(route_from(1, standalone, true).text, "a:2");
+    cr_expect_str_eq(route_from(2, "raft_serves:1\nredis_mode:cluster", true).text, "a:1");
+    cr_expect_str_eq(route_from(2, "raft_serves:0\nredis_mode:standalone", false).text, "a:2");
+    cr_expect_str_eq(route_from(3, "raft_serves:1\nredis_mode:cluster", false).text, "a:1");
+}
+
+Test(verdict, tells_the_machines_of_one_name_apart) {
+    struct view view = {0};
+    for (int i = 1; i <= 2; i++) {
+        struct answer *answer = view_add_answer(&view, &(struct address){"all", DEFAULT_PORT});
+        answer->failure = FAILURE_NONE;
+        snprintf(answer->address.ip, IP_SIZE, "10.0.0.%d", i);
+        buffer_append_format(&answer->status, "cluster %d", i);
+        buffer_append_format(&answer->info,
+                             "raft_node_id:1\nraft_serves:1\nraft_participates:1\nrun_id:%d\n"
+                             "raft_num_nodes:1\nraft_node1:id=1,addr=127.0.0.1,port=6379\n",
+                             i);
+    }
+    view_build(&view, 0);
+    struct verdict verdict = verdict_of(&view, "");
+    cr_expect_str_eq(verdict.findings[0].text,
+                     "two clusters serve, one on 10.0.0.1 and another on 10.0.0.2");
+    verdict_clear(&verdict);
+    view_clear(&view);
 }

@@ -144,7 +144,7 @@ static bool may_store_users(const struct membership *cluster, const struct node 
     if (added->is_witness || request_has(&cluster->target, added, "aclfile")) return false;
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
         if (!node->serves || node->is_witness) continue;
-        if (!rewrite_is_supported(node) ||
+        if (!rewrite_is_supported(node) || request_has(&cluster->target, node, "aclfile") ||
             answer_number(node->answer, "raft_config_edits_pending") > 0)
             return false;
         const struct directive *check =

@@ -117,9 +117,10 @@ void config_edits_describe(const struct config_edits *edits, const struct config
     }
     if (id != CONFIG_ROW_COUNT || changed.users.size > 0) {
         buffer_append_format(out, " awaits a restart in %s", file == NULL ? "its files" : file);
-        if (included.size > 0)
-            buffer_append_format(out, " or in a file that it includes (%.*s)",
-                                 (int)included.size - 2, included.data + 2);
+        const char *before = " or in a file that it includes (";
+        for (struct bytes name; config_next_line(&included, &name); before = ", ")
+            buffer_append_format(out, "%s%.*s%s", before, (int)name.size, name.data,
+                                 included.size == 0 ? ")" : "");
     }
     buffer_clear(&changed.users);
 }

@@ -1,6 +1,11 @@
 /* config_store.c: see config_store.h. */
 #include "src/server/commands/config_store.h"
 
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/config/config_edit.h"
 #include "src/replica/state/memory_plan.h"
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/file_users.h"
@@ -402,9 +407,51 @@ static bool write_draft(const struct draft *draft, struct file_work *work) {
            write_text(&draft->after, buffer_bytes(&draft->text), work);
 }
 
+/* Updates the lines that this file has for the work's users, and appends their names to `stored`.
+ */
+static void store_in_included_file(const char *name, const struct draft *draft,
+                                   const struct file_work *work, struct buffer *stored) {
+    char path[PATH_MAX];
+    struct buffer old = {0}, text = {0};
+    struct config_items own = {0};
+    struct config_words words = {0};
+    if (realpath(name, path) != NULL && config_fetch(path, &old))
+        for (struct bytes rest = buffer_bytes(&old); config_next_with_key(&rest, "user", &words);)
+            if (words.count > 1 && config_items_have_user(&work->items, words.at[1]))
+                config_items_add_user(&own, words.at[1]);
+    config_rewrite_items(&work->config, &own, &draft->before, buffer_bytes(&old), &text);
+    if (own.users.size > 0 && config_write(&draft->after, path, buffer_bytes(&text)))
+        buffer_append_bytes(stored, buffer_bytes(&own.users));
+    config_words_clear(&words);
+    buffer_clear(&own.users);
+    buffer_clear(&old);
+    buffer_clear(&text);
+}
+
+/* A user stays in the included file that defines it, unless that is read-only. A line in the main
+ * file would keep the user alive after its deletion from the other. */
+static void store_included_users(struct draft *draft, struct file_work *work) {
+    struct buffer stored = {0};
+    struct bytes names = buffer_bytes(&draft->before.included);
+    for (struct bytes name; config_next_line(&names, &name);) {
+        char path[PATH_MAX];
+        snprintf(path, sizeof(path), "%.*s", (int)name.size, name.data);
+        store_in_included_file(path, draft, work, &stored);
+    }
+    if (stored.size == 0) return;
+    struct config_validator validator = user_validator_create();
+    work->items.included_users = buffer_bytes(&stored);
+    draft->text.size = 0;
+    (void)change_files(draft, &validator, work);
+    work->items.included_users = BYTES("");
+    user_validator_destroy(&validator);
+    buffer_clear(&stored);
+}
+
 static bool store_items(struct file_work *work) {
     struct draft draft;
     draft_create(&draft, work);
+    if (work->error.size == 0) store_included_users(&draft, work);
     if (work->error.size > 0) prepend(&work->error, would_fail);
     bool is_stored = work->error.size == 0 && write_draft(&draft, work);
     draft_destroy(&draft, work, is_stored);

@@ -120,7 +120,7 @@ struct config {
     struct renamed_commands renamed_commands; /* the result of those lines; not copied */
     struct buffer overridden_password;        /* of an earlier requirepass; not copied */
     struct buffer module_warnings;            /* module_lines.h: one line each; not copied */
-    struct buffer included;                   /* the files, each after ", "; not copied */
+    struct buffer included;                   /* the files, a line each; not copied */
     struct offset_index user_index;           /* of the `user` lines, by name; not copied */
     size_t users_of_earlier_files;            /* bytes of those lines */
 };
@@ -129,6 +129,7 @@ struct config {
 struct config_items {
     bool has_row[CONFIG_ROW_COUNT]; /* the row of `user` stands for all users */
     struct buffer users;            /* names, a line each */
+    struct bytes included_users;    /* likewise: those that need no line in the main file */
 };
 void config_items_add_user(struct config_items *items, struct bytes name);
 bool config_items_have_user(const struct config_items *items, struct bytes name);

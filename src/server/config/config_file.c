@@ -65,7 +65,7 @@ static bool read_file(struct config *config, const struct config_validator *vali
     struct buffer text = {0};
     bool done = text_file_read(name, &text);
     config->lacks_file |= !done;
-    if (depth > 1) buffer_append_format(&config->included, ", %s", name);
+    if (depth > 1) buffer_append_format(&config->included, "%s\n", name);
     if (!done)
         buffer_append_format(error, "Fatal error, can't open config file '%s': %s", name,
                              file_error(name, NULL).text);

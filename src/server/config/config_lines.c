@@ -325,6 +325,7 @@ void config_rewrite_items(const struct config *config, const struct config_items
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
         if (items->has_row[id] && !written.has_row[id] && must_write(config, files, id))
             write_item(config, files, id, out);
+    buffer_append_bytes(&written.users, items->included_users);
     write_users(config, items, &written, out);
     config_words_clear(&words);
     buffer_clear(&written.users);

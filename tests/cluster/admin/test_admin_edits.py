@@ -131,6 +131,25 @@ def test_edits_of_an_acl_file(directory):
         start([node])
         expect([accepted(node, user, "old", "new") for user in ("app", "moved", "fresh", "gone")], [["new"]] * 3 + [[]],
                "the logins")
+        port = nodes.free_port([])
+        with adding(admin, f"127.0.0.1:{port}"):
+            added = start_from_file(admin, port)
+        check("user " not in pathlib.Path(added.command[1]).read_text(), "its lines would keep a deleted user alive")
+
+
+def test_user_of_an_included_file(directory):
+    included = directory / "users.conf"
+    included.write_text("# The users\nuser app on >old\nuser other on >old\n")
+    with with_files(1, lines=[f"include {included}"]) as (node,):
+        admin, text = Admin.of([node]), node.config.read_text()
+        succeed(admin, "password", "app", "--stdin", stdin="new")
+        succeed(admin, "password", "app", "--stdin", "--finish", stdin="new")
+        expect((node.config.read_text(), included.read_text().count(">old")), (text, 1), "only its own line changes")
+        start([node])
+        expect(accepted(node, "app", "old", "new"), ["new"], "the logins")
+        included.write_text(re.sub("user app .*", "", included.read_text()))
+        start([node])
+        await_fact(lambda: not accepted(node, "app", "new"), "the user is deleted")
 
 
 def test_questions_before_a_loss():

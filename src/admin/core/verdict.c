@@ -296,6 +296,14 @@ static void judge_refusals(struct judge *judge, const struct census *census) {
                        ->next,
                    "see reference/info.md in the manual");
     }
+    int64_t limit = answer_number(reporter, "maxmemory");
+    int64_t uncounted = answer_number(reporter, "mem_not_counted_for_evict");
+    if (limit > 0 && answer_has(reporter, "maxmemory_policy", "noeviction") &&
+        answer_number(reporter, "used_memory") - limit >= (uncounted > 0 ? uncounted : 0))
+        append(add(judge, HEALTH_SEVERITY_NO_WRITES, "maxmemory-reached",
+                   "the group of %s has reached maxmemory", census->nodes->name)
+                   ->next,
+               "delete keys, or raise maxmemory");
 }
 
 static void judge_unchecked(struct judge *judge) {

@@ -94,6 +94,10 @@ static const struct {
 
     /* Without RAFT HEALTH */
     {{OLD, OLD, OLD, ""}, 0, "not fully checked"},
+    {{"maxmemory:9\nused_memory:9\nmaxmemory_policy:noeviction" OLD, OLD, OLD, ""},
+     2,
+     "Refusing writes: the group of a has reached maxmemory"},
+    {{"maxmemory:9\nused_memory:9\nmaxmemory_policy:allkeys-lru" OLD, OLD, OLD, ""}, 0, "Healthy"},
     {{OLD, GONE, OLD, "last_conn_secs=240"}, 1, "down 4 m"},
     {{OLD, OLD, GONE, ""}, 1, "one more failure stops it: c is down"},
     {{OUT OLD, OUT OLD, OUT OLD, ""}, 2, "no working leader"},

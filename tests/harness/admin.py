@@ -20,9 +20,6 @@ HAMOK_BACKUP = PROGRAM + "-backup"
 HOSTS = {"a.example": "10.9.0.1", "b.example": "10.9.0.2", "c.example": "10.9.0.3", "d.example": "10.9.0.4",
          "e.example": "fd09::5"}
 
-# A shell's background job ignores SIGINT, and the program would inherit that in the tests of Ctrl-C.
-signal.signal(signal.SIGINT, signal.default_int_handler)
-
 
 class Admin:
     """`Admin.of(cluster).run("status")`. It always has a target, so it never looks for a local node."""

@@ -5,6 +5,7 @@ report of any process. A failure gets the server logs. The JUnit report gets wha
 import contextlib
 import os
 import pathlib
+import signal
 import threading
 import traceback
 
@@ -26,6 +27,10 @@ VERDICTS = pytest.StashKey[list]()  # for each failed phase of a case: whether l
 
 
 def pytest_configure(config):
+    # A shell's background job ignores SIGINT, and programs would inherit that in the tests of Ctrl-C. A worker inherits
+    # the default, and may not be on its main thread.
+    if not hasattr(config, "workerinput"):
+        signal.signal(signal.SIGINT, signal.default_int_handler)
     reports = config.stash[REPORTS] = pathlib.Path(scope.directory(on_disk=True))
     reports.chmod(0o1777)  # Some servers run as another user.
     os.environ.update(

@@ -183,10 +183,19 @@ static void check_settings(const struct move *move, const struct node *node, con
 
 /* --- Changes ---------------------------------------------------------------------------------- */
 
-/* With replica-announced no, a Redis Sentinel never promotes the cluster. */
-static const char *const *const stored_settings = WORDS(
-    "masteruser", "masterauth", "replica-announced", "tls-replication", "tls-cluster", "replicaof");
+/* tls-replication does not start without the certificates, which may have been set by hand. */
+static const char *const *stored_settings(const struct move *move) {
+    enum { TLS_COUNT = 8 };
+    static const char *const names[] = {
+        "tls-cert-file",        "tls-key-file",        "tls-key-file-pass",
+        "tls-client-cert-file", "tls-client-key-file", "tls-client-key-file-pass",
+        "tls-ca-cert-file",     "tls-ca-cert-dir",     [TLS_COUNT] = "masteruser",
+        "masterauth",           "replica-announced",   "tls-replication",
+        "tls-cluster",          "replicaof",           NULL};
+    return names + (move->redis.endpoint.tls != NULL ? 0 : TLS_COUNT);
+}
 
+/* With replica-announced no, a Redis Sentinel never promotes the cluster. */
 static void configure(const struct move *move, const struct node *node, const char *password) {
     const struct endpoint *source = &move->redis.endpoint;
     if (is_set(move, node, "tls-replication", "yes"))
@@ -271,7 +280,7 @@ static int run(const struct invocation *invocation) {
             check_node(&move->view.nodes[i], move);
     }
     const struct node *without_file =
-        rewrite_check(move->target, &move->view, witness, stored_settings);
+        rewrite_check(move->target, &move->view, witness, stored_settings(move));
     for (const struct node *node = move->view.nodes; node < end; node++)
         if (!node->is_witness) check_settings(move, node, password);
     bool discards = copy_needs_discard(move->node->info, move->redis.info, &source->address);
@@ -279,14 +288,14 @@ static int run(const struct invocation *invocation) {
 
     for (const struct node *node = move->view.nodes; node < end; node++)
         if (!node->is_witness) configure(move, node, password);
-    rewrite_all(move->target, &move->view, witness, stored_settings);
+    rewrite_all(move->target, &move->view, witness, stored_settings(move));
     if (without_file != NULL)
         progress("Note: %s has no configuration file. After a restart, repeat this command",
                  without_file->name);
     start(invocation, move, discards);
     /* Without a Raft log, only a replicaof line makes it follow after a restart. */
     if (move->view.nodes[0].is_memory_only)
-        rewrite_all(move->target, &move->view, NULL, stored_settings);
+        rewrite_all(move->target, &move->view, NULL, stored_settings(move));
     progress("Copying the data of %s", remote_name(&move->redis));
     if (move_await_copy(move, 0) == COPY_NONE)
         fail("name Redis by an address that no node has", "the cluster does not follow %s",

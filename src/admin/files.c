@@ -70,19 +70,33 @@ static bool write_new(const char *path, struct bytes text, const struct stat *di
     return close(fd) == 0 && is_written;
 }
 
+/* Some network file systems cannot sync a directory. */
+bool file_sync_directory(const char *path) {
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool is_synced = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL);
+    if (fd >= 0) close(fd);
+    return is_synced;
+}
+
+static const char *parent_of(const char *path) {
+    const char *slash = strrchr(path, '/');
+    return slash == NULL ? "." : formatted("%.*s/", (int)(slash - path), path);
+}
+
+bool file_rename(const char *from, const char *to) {
+    return rename(from, to) == 0 && file_sync_directory(parent_of(to));
+}
+
 void file_replace(const char *path, struct bytes text) {
-    const char *slash = strrchr(path, '/'), *temporary = formatted("%s.new", path);
-    int directory = open(slash == NULL ? "." : formatted("%.*s/", (int)(slash - path), path),
-                         O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    struct stat status;
-    if (directory < 0 || fstat(directory, &status) != 0 || !write_new(temporary, text, &status) ||
-        rename(temporary, path) != 0 || fsync(directory) != 0) {
-        const char *error = strerror(errno);
-        unlink(temporary);
-        fail("check the permissions and the free space, and repeat the command",
-             "cannot write %s: %s", path, error);
-    }
-    close(directory);
+    const char *temporary = formatted("%s.new", path);
+    struct stat directory;
+    if (stat(parent_of(path), &directory) == 0 && write_new(temporary, text, &directory) &&
+        file_rename(temporary, path))
+        return;
+    const char *error = strerror(errno);
+    unlink(temporary);
+    fail("check the permissions and the free space, and repeat the command", "cannot write %s: %s",
+         path, error);
 }
 
 void file_remove(const char *path) {

@@ -14,3 +14,7 @@ const char *const *file_list(const char *directory, const char *pattern);
 /* Creates or replaces the file atomically and durably, with mode 0600. */
 void file_replace(const char *path, struct bytes text);
 void file_remove(const char *path); /* It need not exist. */
+
+/* These two return false with errno. The second also syncs the new name's directory. */
+bool file_sync_directory(const char *path) MUST_USE;
+bool file_rename(const char *from, const char *to) MUST_USE;

@@ -23,14 +23,6 @@ static const char *error_of(const char *action, const char *path) {
 
 /* --- Writing and deleting --------------------------------------------------------------------- */
 
-/* Some network file systems cannot sync a directory. */
-static bool sync_directory(const char *path) {
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool is_synced = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL);
-    if (fd >= 0) close(fd);
-    return is_synced;
-}
-
 static bool make_directories(const char *path) {
     if (access(path, F_OK) == 0 || errno != ENOENT) return true;
     const char *slash = strrchr(path, '/');
@@ -38,7 +30,7 @@ static bool make_directories(const char *path) {
         slash == NULL ? "." : formatted("%.*s", slash == path ? 1 : (int)(slash - path), path);
     if (strcmp(parent, path) == 0 || !make_directories(parent)) return false;
     if (mkdir(path, 0700) != 0 && errno != EEXIST) return false;
-    return sync_directory(parent) || errno == EACCES;
+    return file_sync_directory(parent) || errno == EACCES;
 }
 
 static bool remove_at(int parent, const char *name) {
@@ -62,8 +54,7 @@ bool directory_remove(const char *path) {
 /* Another run may have been faster. */
 static bool discard(const char *directory, const char *path) {
     const char *hidden = formatted("%s/" HIDDEN "%s", directory, strrchr(path, '/') + 1);
-    if (rename(path, hidden) != 0) return errno == ENOENT;
-    return sync_directory(formatted("%s/", directory)) && directory_remove(hidden);
+    return file_rename(path, hidden) ? directory_remove(hidden) : errno == ENOENT;
 }
 
 static void discard_abandoned(const char *directory, const char *pattern, time_t age_seconds) {
@@ -92,10 +83,9 @@ const char *directory_write(const char *folder, const char *name, struct bytes t
 }
 
 const char *directory_publish(const char *directory, const char *folder, const char *path) {
-    if (!sync_directory(folder) || rename(folder, path) != 0) return error_of("write", path);
-    if (sync_directory(formatted("%s/", directory))) return NULL;
-    const char *error = error_of("sync", directory);
-    discard(directory, path);
+    if (file_sync_directory(folder) && file_rename(folder, path)) return NULL;
+    const char *error = error_of("write", path);
+    if (access(folder, F_OK) != 0) discard(directory, path); /* Only the sync has failed. */
     return error;
 }
 

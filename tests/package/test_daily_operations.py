@@ -49,6 +49,9 @@ def skip_outdated_edit(site):
     site.expect("b", "systemctl restart hamok-server", "")
     check("Configuration edit skipped" in site.machines["b"].log(), "the node reports the edit")
     expect([accepts(site, "reports", each) for each in ("REPORTS_PASSWORD", "newer")], [False, True], "the logins")
+    await_fact(lambda: "has skipped an edit" in shell(site, "hamok status"), "hamok status reports the edit")
+    site.expect("a", "hamok cli -h b.example CONFIG STORE user:reports", "OK")
+    await_health(site)
 
 
 def change_password(site):

@@ -79,7 +79,8 @@ def test_hamok(prepared):
     expect(re.findall(r"^\.SS (.*)", page, re.M), re.findall(r"\n\n(hamok .*)", text), "a heading for each command")
     check("\n.nf\nssh root@" in page, "the example stays on its own line")
     for line, completions in (("re", "restore remove"), ("--setup x cut", "cut-over"), ("help ro", "rotate-secret"),
-                              ("add x --w", "--witness"), ("status --w", ""), ("--setup re", ""), ("backup re", "")):
+                              ("add x --w", "--witness"), ("status --w", "--wait"), ("status --wi", ""),
+                              ("--setup re", ""), ("backup re", "")):
         script = (f"source usr/share/bash-completion/completions/hamok; COMP_WORDS=(hamok {line}); "
                   f"COMP_CWORD={len(line.split())}; $(complete -p hamok | grep -o '_[a-z]*'); echo ${{COMPREPLY[@]}}")
         found = run("bash", "-ec", script, cwd=system.root, stdout=subprocess.PIPE, text=True).stdout

@@ -66,8 +66,8 @@ CLUSTER_MODE = [(command, [rules], error)
 
 # These use no key, channel or database that an argument or the connection selects.
 WITHOUT_DATA = {
-    "raft": "add barrier crash effects help leave nodes precheck promote remove retry set skip snapshot status "
-            "transfer verify",
+    "raft": "add barrier crash effects health help leave nodes precheck promote remove retry set skip snapshot "
+            "status transfer verify",
     "cluster": "addslots addslotsrange count-failure-reports failover forget getslotmigrations help info keyslot links "
                "meet myid myshardid nodes replicas saveconfig shards slots unify",
     # As in Redis, channel rules do not hide the names of channels.

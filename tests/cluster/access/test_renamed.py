@@ -106,6 +106,8 @@ def test_story(members):
         wanted, wanted_seen = tell(redis_server)
     got, seen = tell(members[1])
     for (line, reply), (_, right) in zip(got, wanted):
+        if line == "secret-config help":  # Redis lacks three of the nine lines.
+            reply = re.sub(rb"\+(CHECK|EXPORT|STORE)\b.*\n", b"", reply).replace(b"*9\r", b"*6\r", 1)
         expect(reply, right, line)
     expect(seen, wanted_seen, "MONITOR")
     check(nodes.equal_states(members), "all nodes come to one state")

@@ -3,6 +3,7 @@
  *
  * It does not propose a JOIN that would be refused, and logs the reason instead. A group that has
  * not joined is known to no shard, so it can be wiped and started again. */
+#include "base/crc64.h"
 #include "src/replica/shards/shards_internal.h"
 #include "storages/shards/claim_commands.h"
 
@@ -182,6 +183,16 @@ static bool yields_to_operator(struct replica *replica) {
     return true;
 }
 
+/* After CONFIG SET, the rest of a round could skip an address and form a second cluster. */
+static void note_addresses(struct replica *replica, struct bytes addresses) {
+    struct crc64 crc;
+    crc64_init(&crc);
+    crc64_add(&crc, addresses);
+    struct shard_claiming *claiming = claiming_of(replica);
+    if (crc.sum != claiming->addresses_sum && claiming->ticket != 0) end_round(replica, 0);
+    claiming->addresses_sum = crc.sum;
+}
+
 static const char *form_cluster(struct replica *replica, struct buffer *argument) {
     struct claim_request request = {.flags = CLAIM_FIRST | CLAIM_SAME_SLOTS,
                                     .self = shards_own_id(replica)};
@@ -198,6 +209,7 @@ const char *replica_join_poll(struct replica *replica, const struct shard_addres
     shards_note_term(replica);
     struct shard_claiming *claiming = claiming_of(replica);
     if (yields_to_operator(replica) || replica->now.now_us < claiming->rest_until_us) return NULL;
+    note_addresses(replica, bytes_of((const char *)addresses, count * sizeof(*addresses)));
     if (claiming->next_address == 0 && claiming->ticket == 0 && !may_begin_round(replica))
         return NULL;
     enum meet_progress progress = MEET_REFUSED;

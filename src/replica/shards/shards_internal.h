@@ -189,6 +189,7 @@ struct shard_claiming {
     uint64_t asked_us;                     /* when the holders were asked last */
     uint64_t problem_index, discard_index; /* of the last such entries */
     /* A round asks each address of `cluster-meet` once. */
+    uint64_t addresses_sum; /* their checksum, at the last look */
     uint32_t next_address;
     uint64_t ticket, began_us; /* of the meeting with that address; 0: none */
     uint64_t seen_ticket;      /* the meeting's newest, at the last look */

@@ -14,6 +14,7 @@
 #include "src/server/config/config_file.h"
 #include "src/server/config/config_lines.h"
 #include "src/server/config/log_arguments.h"
+#include "src/server/control/cluster_directives.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/control.h"
 #include "src/server/control/startup_driver.h"
@@ -254,6 +255,9 @@ static bool take_pairs(struct command_call *call, struct config *wanted) {
         if (error.size > 0) refuse_set(call, call->args[i], buffer_bytes(&error));
         wanted->names_contents |= (config_rows[id].flags & CONFIG_CONTENTS) != 0;
     }
+    if (error.size == 0 && wanted->values[CONFIG_CLUSTER_MEET_ROW].size > 0 &&
+        seen[CONFIG_CLUSTER_MEET_ROW] && !cluster_directives_check_claim(wanted, &error))
+        refuse_set(call, BYTES("cluster-meet"), buffer_bytes(&error));
     bool done = error.size == 0;
     buffer_clear(&error);
     return done;

@@ -391,7 +391,8 @@
     SETTING(CLUSTER_REBALANCE, NULL, NULL, CONFIG_MUTABLE, CONFIG_CHOICE_OF(rebalance))            \
     SETTING(CLUSTER_SHARD_WIDE_NUMSUB, NULL, "no", CONFIG_MUTABLE, CONFIG_YES_NO)                  \
     X(CLUSTER_SLOTS, "cluster-slots", NULL, "", CONFIG_OWN, NULL, CONFIG_LIST_OF(slots))           \
-    X(CLUSTER_MEET, "cluster-meet", NULL, "", CONFIG_OWN, NULL, CONFIG_LIST_OF(meet))              \
+    X(CLUSTER_MEET, "cluster-meet", NULL, "",                                                      \
+      CONFIG_MUTABLE | CONFIG_OWN | CONFIG_DATA_ONLY, NULL, CONFIG_LIST_OF(meet))                  \
     X(CLUSTER_CONFIG_FILE, "cluster-config-file", NULL, "nodes.conf",                              \
       0, "the members are stored in the Raft log", CONFIG_ANY_TEXT)                                \
     X(CLUSTER_NODE_TIMEOUT, "cluster-node-timeout", NULL, "15000",                                 \

@@ -29,7 +29,7 @@ static bool are_addresses_valid(const struct config *config) {
     return is_valid;
 }
 
-static bool check_claim(const struct config *config, struct buffer *error) {
+bool cluster_directives_check_claim(const struct config *config, struct buffer *error) {
     if (!claim_directives_are_given(config)) return true;
     if (!CONFIG_IS_ON(config, CLUSTER_ENABLED))
         buffer_append_format(error, "cluster-slots and cluster-meet require cluster mode: add "
@@ -43,5 +43,5 @@ static bool check_claim(const struct config *config, struct buffer *error) {
 }
 
 bool cluster_directives_check(const struct config *config, struct buffer *error) {
-    return check_cluster_mode(config, error) && check_claim(config, error);
+    return check_cluster_mode(config, error) && cluster_directives_check_claim(config, error);
 }

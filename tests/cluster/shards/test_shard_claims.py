@@ -293,6 +293,24 @@ def test_first_moment():
         expect((group.do("SET", "key", "value"), group.do("DBSIZE")), (NOT_SERVED, 0), "the group that waits")
 
 
+def test_meet_changes_at_run_time(directory):
+    with Setup(build.SERVER, [1, 1]) as (first, second):
+        config = directory / "hamok.conf"
+        config.write_text(f"cluster-enabled yes\ncluster-meet 127.0.0.1:{nodes.free_port([])}\n")
+        second[0].command.insert(1, str(config))
+        start(first, second)
+        addresses = ["%s:%d" % group[0].address for group in (second, first)]
+        expect(first.do("CONFIG", "SET", "cluster-enabled", "no"), "+OK", "a plain group")
+        for group, value, error in ((first, addresses[0], "require cluster mode"), (second, "host", "give one or"),
+                                    (second, "127.0.0.1:60000", "a port above 55535")):
+            check(error in group.do("CONFIG", "SET", "cluster-meet", value), value)
+        expect(first.do("CONFIG", "SET", "cluster-enabled", "yes"), "+OK", "cluster mode")
+        expect(second.do("CONFIG", "SET", "cluster-meet", " ".join(addresses)), "+OK", "the corrected list")
+        await_ok([first, second])
+        expect(second.do("CONFIG", "STORE", "cluster-meet"), "+OK", "CONFIG STORE")
+        check(all(address in config.read_text() for address in addresses), config.read_text())
+
+
 def test_mistakes():
     for arguments, text in ((["--cluster-slots", "5-4"], "give slots from 0 to 16383"),
                             (["--cluster-slots", "16384"], "give slots from 0 to 16383"),

@@ -99,6 +99,17 @@ Test(joining, another_name_of_the_own_node_is_no_refusal) {
     EXPECT(call(A, "SET", "b", "1"), "+OK");
 }
 
+Test(joining, a_new_list_of_addresses_is_asked_from_its_start) {
+    const struct shard_address outdated[] = {at_b, {.host = "gone", .port = 1}};
+    shard_box_begin(&box, 2, 1);
+    claim(A, middle, CLAIM_FIRST);
+    claim(B, low, 0);
+    AWAIT(replica_join_poll(leader(B), outdated, COUNT_OF(outdated), &argument) == NULL &&
+          leader(B)->shard_links->claiming.next_address == 1);
+    EXPECT(poll_with(B, &at_a), "");
+    expect_action(B, &at_a, "JOIN");
+}
+
 #define OUTSIDE                                                                                    \
     "this group has keys in slot 3300, outside of its claim: widen the claim with CLUSTER "        \
     "CLAIMSLOTS, or add DISCARD to delete them"

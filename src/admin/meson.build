@@ -39,6 +39,7 @@ admin = declare_dependency(dependencies: admin_dependencies, link_with: static_l
   'restore/history.c',
   'restore/load.c',
   'restore/question.c',
+  'restore/split.c',
   'restore/way_out.c',
   'rewrite.c',
   'secrets.c',

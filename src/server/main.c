@@ -363,6 +363,7 @@ int main(int count, char **arguments) {
         if (strcmp(option, "-h") == 0 || strcmp(option, "--help") == 0) return print_help();
         if (strcmp(option, "--check-dump") == 0) return check_dump_main(count - 2, arguments + 2);
         if (strcmp(option, "--merge-dumps") == 0) return merge_dumps_main(count - 2, arguments + 2);
+        if (strcmp(option, "--split-dumps") == 0) return split_dumps_main(count - 2, arguments + 2);
         if (strcmp(option, "--print-secret") == 0 && count == 3)
             return secret_file_print(arguments[2]);
         if (strcmp(option, "--print-config") == 0 && count == 3)

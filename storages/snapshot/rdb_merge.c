@@ -12,14 +12,20 @@
 #include "storages/core/rdb/rdb_format.h"
 #include "storages/snapshot/index_record.h"
 #include "storages/snapshot/rdb_file.h"
-#include "storages/snapshot/rdb_read.h"
+
+struct part {
+    struct part *next;
+    struct rdb_output *output;
+    struct buffer *out;
+    int selected_db; /* -1: none yet */
+};
 
 struct rdb_merger {
-    struct rdb_output *output;
-    unsigned version;
-    bool has_header;
-    int selected_db; /* in the output; -1: none yet */
+    struct rdb_merge_options options;
+    struct part *parts, *part_of[SLOT_COUNT];
+    uint64_t keys;
     struct buffer error;
+    enum rdb_remedy remedy;
 
     /* The present file; NULL between two files. */
     struct storages *storages;
@@ -55,20 +61,32 @@ static bool file_has_slot(const struct rdb_merger *merger, uint16_t slot) {
 static bool is_copied(struct bytes name) {
     if (bytes_equal(name, BYTES(RDB_AUX_SETTING "cluster-enabled"))) return false;
     return bytes_equal(bytes_slice(name, 0, strlen(RDB_OUR_PREFIX)), BYTES(RDB_OUR_PREFIX)) ||
-           bytes_equal(name, BYTES("redis-ver")) || bytes_equal(name, BYTES("ctime"));
+           bytes_equal(name, BYTES("redis-ver")) || bytes_equal(name, BYTES("valkey-ver")) ||
+           bytes_equal(name, BYTES("ctime"));
 }
 
-static void put_shared_state(struct rdb_merger *merger) {
+static void put_field(struct rdb_merger *merger, struct bytes name, struct bytes value) {
+    for (struct part *part = merger->parts; part != NULL; part = part->next) {
+        rdb_put_aux(part->output, name, value);
+        rdb_output_drain(part->output);
+    }
+}
+
+static void put_fields(struct rdb_merger *merger) {
     for (uint32_t i = 0; i < rdb_reader_pair_count(merger->reader); i++) {
         struct bytes name, value;
         rdb_reader_pair(merger->reader, i, &name, &value);
-        if (!is_copied(name)) continue;
-        rdb_put_aux(merger->output, name, value);
-        rdb_output_drain(merger->output);
+        if (is_copied(name)) put_field(merger, name, value);
     }
-    dump_write_libraries(&merger->storages->libraries, merger->output->out);
-    index_record_put(merger->storages, merger->output);
-    rdb_output_drain(merger->output);
+}
+
+static void put_definitions(struct rdb_merger *merger) {
+    if (!file_has_slot(merger, 0)) return;
+    for (struct part *part = merger->parts; part != NULL; part = part->next) {
+        dump_write_libraries(&merger->storages->libraries, part->out);
+        if (part == merger->part_of[0]) index_record_put(merger->storages, part->output);
+        rdb_output_drain(part->output);
+    }
 }
 
 static uint64_t backup_of(const struct rdb_merger *merger) {
@@ -93,8 +111,11 @@ static uint64_t libraries_of(const struct rdb_merger *merger) {
 static bool take_head(struct rdb_merger *merger) {
     if (merger->has_head) return merger->error.size == 0;
     merger->has_head = true;
-    if (!rdb_reader_is_ours(merger->reader)) return fail(merger, "it was not written by Hamok");
+    bool is_ours = rdb_reader_is_ours(merger->reader);
+    if (!is_ours && !merger->options.accepts_foreign)
+        return fail(merger, "it was not written by Hamok");
     if (merger->files++ == 0) {
+        if (is_ours) put_field(merger, BYTES(RDB_AUX_FORMAT), BYTES(RDB_OUR_FORMAT));
         merger->backup = backup_of(merger);
         merger->libraries = libraries_of(merger);
     }
@@ -108,8 +129,14 @@ static bool take_head(struct rdb_merger *merger) {
         if (merger->has_slot[slot]) return fail(merger, "slot %u is in an earlier file too", slot);
         merger->has_slot[slot] = true;
     }
-    if (file_has_slot(merger, 0)) put_shared_state(merger);
+    if (file_has_slot(merger, 0)) put_fields(merger);
+    if (is_ours) put_definitions(merger);
     return true;
+}
+
+/* Other writers may put functions and search indexes after the keys. */
+static void end_file(struct rdb_merger *merger) {
+    if (take_head(merger) && !rdb_reader_is_ours(merger->reader)) put_definitions(merger);
 }
 
 /* --- keys ------------------------------------------------------------------------------------- */
@@ -118,13 +145,15 @@ static bool take_head(struct rdb_merger *merger) {
  * file has them too. */
 static void merge_key(void *context, uint8_t db, const struct item *item) {
     struct rdb_merger *merger = context;
-    struct rdb_output *output = merger->output;
-    if (!take_head(merger) || !file_has_slot(merger, db == 0 ? key_slot(item_key_span(item)) : 0))
-        return;
-    if (merger->selected_db != db) {
+    uint16_t slot = db == 0 ? key_slot(item_key_span(item)) : 0;
+    struct part *part = merger->part_of[slot];
+    if (!take_head(merger) || part == NULL || !file_has_slot(merger, slot)) return;
+    struct rdb_output *output = part->output;
+    merger->keys++;
+    if (part->selected_db != db) {
         rdb_put_byte(output, RDB_SELECT);
         rdb_put_length(output, db);
-        merger->selected_db = db;
+        part->selected_db = db;
     }
     rdb_put_key(merger->storages, output, item);
     rdb_output_drain(output);
@@ -136,11 +165,9 @@ static void merge_key(void *context, uint8_t db, const struct item *item) {
 
 /* --- the merger ------------------------------------------------------------------------------- */
 
-struct rdb_merger *rdb_merger_create(unsigned version) {
+struct rdb_merger *rdb_merger_create(struct rdb_merge_options options) {
     struct rdb_merger *merger = memory_allocate_zeroed(sizeof(*merger));
-    merger->output = rdb_output_create(true);
-    merger->version = version;
-    merger->selected_db = -1;
+    merger->options = options;
     return merger;
 }
 
@@ -154,9 +181,30 @@ static void close_file(struct rdb_merger *merger) {
 void rdb_merger_destroy(struct rdb_merger *merger) {
     if (merger == NULL) return;
     close_file(merger);
-    rdb_output_destroy(merger->output);
+    for (struct part *part; (part = merger->parts) != NULL; memory_release(part)) {
+        merger->parts = part->next;
+        rdb_output_destroy(part->output);
+    }
     buffer_clear(&merger->error);
     memory_release(merger);
+}
+
+/* We write the types of Redis, also for the values of a Valkey. */
+static unsigned version_of_parts(unsigned version) {
+    if (version >= RDB_VERSION_VALKEY) return RDB_VERSION_FIELD_EXPIRY;
+    return version < RDB_VERSION ? RDB_VERSION : version;
+}
+
+void rdb_merger_add_part(struct rdb_merger *merger, const bool slots[static SLOT_COUNT],
+                         struct buffer *out) {
+    struct part *part = memory_allocate(sizeof(*part));
+    *part = (struct part){merger->parts, rdb_output_create(true), out, .selected_db = -1};
+    merger->parts = part;
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+        if (slots[slot]) merger->part_of[slot] = part;
+    rdb_begin_piece(part->output, out);
+    rdb_put_header(part->output, version_of_parts(merger->options.version));
+    rdb_end_piece(part->output);
 }
 
 /* Expired keys are kept, as in any other backup: the server that loads them decides. */
@@ -164,29 +212,27 @@ void rdb_merger_begin_file(struct rdb_merger *merger, struct storages *storages)
     CHECK(merger->reader == NULL);
     merger->has_head = false;
     merger->storages = storages;
-    merger->reader = rdb_reader_create(&(struct rdb_read_options){.storages = merger->storages,
-                                                                  .mode = RDB_IMPORT,
-                                                                  .keeps_configuration = true,
-                                                                  .keeps_shards = true,
-                                                                  .visit = merge_key,
-                                                                  .context = merger});
+    merger->reader =
+        rdb_reader_create(&(struct rdb_read_options){.storages = merger->storages,
+                                                     .mode = RDB_IMPORT,
+                                                     .keeps_configuration = true,
+                                                     .keeps_shards = true,
+                                                     .is_relaxed = merger->options.is_relaxed,
+                                                     .visit = merge_key,
+                                                     .context = merger});
 }
 
-bool rdb_merger_feed(struct rdb_merger *merger, struct bytes bytes, struct buffer *out) {
-    rdb_begin_piece(merger->output, out);
-    if (!merger->has_header) {
-        rdb_put_header(merger->output, merger->version);
-        rdb_put_aux(merger->output, BYTES(RDB_AUX_FORMAT), BYTES(RDB_OUR_FORMAT));
-        merger->has_header = true;
-    }
+bool rdb_merger_feed(struct rdb_merger *merger, struct bytes bytes) {
+    for (struct part *part = merger->parts; part != NULL; part = part->next)
+        rdb_begin_piece(part->output, part->out);
     struct rdb_reader *reader = merger->reader;
     if ((bytes.size > 0 ? rdb_reader_feed(reader, bytes) : rdb_reader_end(reader)) != ERROR_NONE)
-        (void)fail(merger, "%s%s", rdb_reader_error(reader),
-                   rdb_reader_remedy(reader) == RDB_REMEDY_SAVE_PLAIN ? ": " RDB_SAVE_PLAIN_TEXT
-                                                                      : "");
+        (void)fail(merger, "%s", rdb_reader_error(reader));
     else if (bytes.size == 0)
-        (void)take_head(merger); /* The file may have no key. */
-    rdb_end_piece(merger->output);
+        end_file(merger);
+    merger->remedy = rdb_reader_remedy(reader);
+    for (struct part *part = merger->parts; part != NULL; part = part->next)
+        rdb_end_piece(part->output);
     while (storages_free_some(merger->storages, UINT32_MAX))
         continue;
     if (bytes.size == 0) close_file(merger);
@@ -195,18 +241,19 @@ bool rdb_merger_feed(struct rdb_merger *merger, struct bytes bytes, struct buffe
 
 /* If the shards share their functions, the files differ at most by a change that was in progress.
  */
-bool rdb_merger_end(struct rdb_merger *merger, struct buffer *out) {
-    const bool *missing = memchr(merger->has_slot, false, SLOT_COUNT);
-    if (missing != NULL)
-        return fail(merger, "no file has slot %td: name the files of all shards",
-                    missing - merger->has_slot);
+bool rdb_merger_end(struct rdb_merger *merger) {
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+        if (merger->part_of[slot] != NULL && !merger->has_slot[slot])
+            return fail(merger, "no file has slot %u: name the files of all shards", slot);
     if (merger->libraries_differ && merger->has_own_catalog)
         return fail(merger, "the shards have different functions: run CLUSTER UNIFY, and take "
                             "another backup");
-    rdb_begin_piece(merger->output, out);
-    rdb_put_byte(merger->output, RDB_EOF);
-    rdb_end_piece(merger->output);
-    buffer_append_u64(out, merger->output->crc.sum);
+    for (struct part *part = merger->parts; part != NULL; part = part->next) {
+        rdb_begin_piece(part->output, part->out);
+        rdb_put_byte(part->output, RDB_EOF);
+        rdb_end_piece(part->output);
+        buffer_append_u64(part->out, part->output->crc.sum);
+    }
     return true;
 }
 
@@ -214,6 +261,10 @@ struct bytes rdb_merger_error(const struct rdb_merger *merger) {
     return buffer_bytes(&merger->error);
 }
 
+enum rdb_remedy rdb_merger_remedy(const struct rdb_merger *merger) {
+    return merger->remedy;
+}
+
 uint64_t rdb_merger_keys(const struct rdb_merger *merger) {
-    return merger->output->keys;
+    return merger->keys;
 }

@@ -64,19 +64,28 @@ static struct outcome load(struct bytes file, enum rdb_mode mode, bool is_lenien
     return outcome;
 }
 
-/* The merger refuses a file that lacks slots, or that another server has written. */
-static void check_merged(struct bytes file, unsigned version) {
-    struct buffer out = {0};
-    struct rdb_merger *merger = rdb_merger_create(version);
+/* The merger refuses a file that lacks slots. */
+static void check_split(struct bytes file, unsigned version) {
+    struct buffer parts[2] = {};
+    struct rdb_merger *merger =
+        rdb_merger_create((struct rdb_merge_options){.version = version, .accepts_foreign = true});
+    for (size_t i = 0; i < COUNT_OF(parts); i++) {
+        bool slots[SLOT_COUNT] = {};
+        memset(slots + i * SLOT_COUNT / 2, true, SLOT_COUNT / 2);
+        rdb_merger_add_part(merger, slots, &parts[i]);
+    }
     rdb_merger_begin_file(merger, storages_create(1));
-    if (rdb_merger_feed(merger, file, &out) && rdb_merger_feed(merger, BYTES(""), &out) &&
-        rdb_merger_end(merger, &out)) {
-        struct outcome again = load(buffer_bytes(&out), RDB_IMPORT, false, out.size);
-        CHECK(again.error == ERROR_NONE);
-        storages_destroy(again.storages);
+    bool is_split = rdb_merger_feed(merger, file) && rdb_merger_feed(merger, BYTES("")) &&
+                    rdb_merger_end(merger);
+    for (size_t i = 0; i < COUNT_OF(parts); i++) {
+        if (is_split) {
+            struct outcome again = load(buffer_bytes(&parts[i]), RDB_IMPORT, false, parts[i].size);
+            CHECK(again.error == ERROR_NONE);
+            storages_destroy(again.storages);
+        }
+        buffer_clear(&parts[i]);
     }
     rdb_merger_destroy(merger);
-    buffer_clear(&out);
 }
 
 static void check_saved(const struct storages *storages) {
@@ -91,7 +100,7 @@ static void check_saved(const struct storages *storages) {
     CHECK(storages_digest(storages) == storages_digest(again.storages));
     storages_check(again.storages);
     storages_destroy(again.storages);
-    check_merged(buffer_bytes(&file), rdb_file_version(storages));
+    check_split(buffer_bytes(&file), rdb_file_version(storages));
     buffer_clear(&file);
 }
 
@@ -173,6 +182,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         storages_check(whole.storages);
         CHECK(storages_digest(whole.storages) == storages_digest(cut.storages));
         check_saved(whole.storages);
+        check_split(buffer_bytes(&file), RDB_VERSION_NEWEST);
         if (mode == RDB_IMPORT)
             check_converted(buffer_bytes(&file),
                             data[1] % 2 == 0 ? RDB_FOR_VALKEY : RDB_FOR_REDIS_7_0, is_lenient);

@@ -11,6 +11,7 @@
 #include "src/admin/backup/directory.h"
 #include "src/admin/core/restore_plan.h"
 #include "src/admin/core/text.h"
+#include "src/admin/files.h"
 #include "src/admin/programs.h"
 #include "src/admin/terminal.h"
 
@@ -42,11 +43,12 @@ static const char *find_in_directory(const char *directory) {
     if (newest != NULL)
         fail(formatted("name one. For the newest, run: %s", HAMOK("restore", newest)),
              "%s is a directory of backups", directory);
+    bool has_shards = *file_list(directory, "shard-*.rdb") != NULL;
+    if (has_shards && has_entry(directory, "dump.rdb") && !has_entry(directory, "manifest.txt"))
+        fail("name the dump.rdb, or move it elsewhere",
+             "%s has both a dump.rdb and files of shards", directory);
     if (has_entry(directory, "dump.rdb")) return formatted("%s/dump.rdb", directory);
-    if (has_entry(directory, "shard-0.rdb"))
-        fail(formatted("run first: hamok-server --merge-dumps %s/dump.rdb %s/shard-*.rdb",
-                       shell_word(directory), shell_word(directory)),
-             "%s has a file for each shard", directory);
+    if (has_shards) return directory;
     fail("name an RDB file", "%s has no dump.rdb that this user can read", directory);
 }
 

@@ -5,8 +5,8 @@
 
 enum { DUMP_PIECE_BYTES = 512 << 10 };
 
-/* The file that the user means by a file or a backup's directory. NULL if it can be read only once,
- * like "-" or a pipe. */
+/* The file that the user means by a file or a backup's directory, or that directory if it has a
+ * file for each shard. NULL if it can be read only once, like "-" or a pipe. */
 const char *dump_find(const char *argument);
 /* Copies such an argument to `fd`, durably. */
 void dump_spool(const char *argument, int fd, const char *path);

@@ -22,7 +22,6 @@
 #include "storages/core/rdb/rdb_format.h"
 #include "storages/core/rdb/rdb_version.h"
 #include "storages/search/schema/schema_set.h"
-#include "storages/snapshot/rdb_read.h"
 
 struct dump_check {
     const char *name;
@@ -64,7 +63,7 @@ static bool feed_file(const struct dump_check *check) {
     return size >= 0;
 }
 
-static bool verify_file(const struct dump_check *check) {
+const char *check_dump_advice(enum rdb_remedy remedy) {
     static const char *const advice[] = {
         [RDB_REMEDY_NONE] = "",
         [RDB_REMEDY_DROP_MODULES] = ": to leave it out, use --convert-dump with --drop-modules",
@@ -75,6 +74,10 @@ static bool verify_file(const struct dump_check *check) {
         [RDB_REMEDY_DELETE_KEY] = (": " RDB_DELETE_KEY_TEXT),
         [RDB_REMEDY_AVOID_OPCODE] = (": " RDB_AVOID_OPCODE_TEXT),
     };
+    return advice[remedy];
+}
+
+static bool verify_file(const struct dump_check *check) {
     if (!feed_file(check)) {
         fprintf(stderr, "hamok-server: can't read %s: %s\n", check->name,
                 file_error(check->name, NULL).text);
@@ -82,7 +85,7 @@ static bool verify_file(const struct dump_check *check) {
     }
     if (rdb_reader_end(check->reader) == ERROR_NONE) return true;
     fprintf(stderr, "hamok-server: %s can't be loaded: %s%s\n", check->name,
-            rdb_reader_error(check->reader), advice[rdb_reader_remedy(check->reader)]);
+            rdb_reader_error(check->reader), check_dump_advice(rdb_reader_remedy(check->reader)));
     return false;
 }
 

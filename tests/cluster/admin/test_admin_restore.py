@@ -118,7 +118,7 @@ def test_refusals(node, dump):
     for name, content, argument, text in (
             ("cut.rdb", data[:-20], "cut.rdb", "truncated"), ("a.gz", gzip.compress(b"REDIS"), "a.gz", "zcat"),
             ("log", b"*1\r\n$5\r\nMULTI\r\n", "log", "redis-cli --rdb"), ("x", b"", "y", "No such file"),
-            ("redis/appendonlydir/x", b"", "redis", "has an AOF"), ("shards/shard-0.rdb", b"", "shards", "--merge"),
+            ("redis/appendonlydir/x", b"", "redis", "has an AOF"),
             (f"all/{BACKUP}/dump.rdb", data, "all", f"hamok restore all/{BACKUP}"), ("x", b"", "-", "empty")):
         path = pathlib.Path(admin.directory, name)
         path.parent.mkdir(parents=True, exist_ok=True)

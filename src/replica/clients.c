@@ -65,6 +65,9 @@ void replica_client_departs(struct replica *replica, struct session *session,
                             enum session_departure departure) {
     if (departure <= session->departure) return;
     session->departure = (uint8_t)departure;
+    if (session->queue.count > 0 || session->paused)
+        session->has_left_wait |=
+            replica->known_leader == 0 || replica->elected_us > session->last_active_us;
     /* The record is added later, because a transaction may be only half in the open batch. */
     if (session->queue.waiting > 0 || session->subscriptions > 0)
         session_list_add(&replica->departing, session);

@@ -265,7 +265,7 @@ struct session {
 
     /* Written by: state/task.c, shards/catalog_wait.c */
     struct task *task;  /* of the command that waits for its reply (task.h); or NULL */
-    bool has_left_wait; /* its input ended while it was blocked in a task such as WAIT */
+    bool has_left_wait; /* it hung up while it waited for an election, or in a task such as WAIT */
 
     /* Written by: shards/ */
     struct buffer awaited_counts; /* of struct awaited_count; see session_sendable_size() */

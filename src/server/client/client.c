@@ -252,10 +252,12 @@ void clients_note_leader(struct server *server) {
     uint64_t term = replica_serves(replica) ? raft_term(replica_raft(replica)) : 0;
     if (LIKELY(term == server->client_list->served_term)) return;
     server->client_list->served_term = term;
-    hangups_poll(&server->client_list->hangups);
-    for (struct client *client = server->clients; client != NULL; client = client->next)
-        if (client->session->departure != DEPARTURE_NONE && is_about_to_pop(client))
+    for (struct client *client = server->clients; client != NULL; client = client->next) {
+        const struct session *session = client->session;
+        if (session->queue.count > 0 || session->paused) hangups_check(&client->hangup);
+        if (session->departure != DEPARTURE_NONE && is_about_to_pop(client))
             client_close_later(client);
+    }
 }
 
 /* Nothing is owed to this client any more. One that waits for a key, a search index or the end of

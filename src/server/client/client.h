@@ -116,8 +116,9 @@ void clients_flush_waiting(struct server *server);
 bool client_takes_replies(struct client *client, uint64_t now_us);
 /* Reads again from those that back-pressure had stopped and that may go on. */
 void clients_resume(struct server *server);
-/* Before the apply of each event-loop iteration. When the leader is lost or replaced, closes the
- * clients that have hung up before their blocking command could run: it would pop for nobody. */
+/* Before the apply of each event-loop iteration. When the leader is lost or replaced, finds the
+ * waiting clients that have hung up, because their sockets may not be read before their commands
+ * run. Those with a blocking command are closed, so that it does not pop for nobody. */
 void clients_note_leader(struct server *server);
 /* Time-outs, soft limits, memory: each client about once a second. */
 void clients_cron(struct server *server);

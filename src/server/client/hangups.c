@@ -1,6 +1,7 @@
 /* hangups.c: see hangups.h. */
 #include "src/server/client/hangups.h"
 
+#include <poll.h>
 #include <sys/epoll.h>
 
 #include "storages/core/command/command.h"
@@ -45,6 +46,11 @@ void hangups_watch(struct hangups *hangups, struct hangup_client *client) {
     client->is_watched = true;
     hangups->count++;
     hangups_poll(hangups);
+}
+
+void hangups_check(struct hangup_client *client) {
+    struct pollfd socket = {.fd = client->stream->fd, .events = POLLRDHUP};
+    if (client->session->departure == DEPARTURE_NONE && poll(&socket, 1, 0) > 0) report(client);
 }
 
 void hangups_forget(struct hangups *hangups, struct hangup_client *client) {

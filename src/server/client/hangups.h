@@ -29,6 +29,8 @@ struct hangups {
 void hangups_poll(struct hangups *hangups);
 /* Adds the client to the set if it is not there, and reports it if it has hung up. */
 void hangups_watch(struct hangups *hangups, struct hangup_client *client);
+/* Reports the client if it has hung up, and does not add it to the set. */
+void hangups_check(struct hangup_client *client);
 /* Must precede the close of its socket. */
 void hangups_forget(struct hangups *hangups, struct hangup_client *client);
 void hangups_clear(struct hangups *hangups);

@@ -96,8 +96,10 @@ def test_follower_that_installs_a_snapshot():
             await_fact(lambda: sorted(taken + producer.ask(read)) == JOBS, "each job is taken or in the queue")
 
 
-@pytest.mark.parametrize("kind, pop", [("list", "RPOP {q}"), ("sorted_set", "ZPOPMIN {q}")])
-def test_pop_whose_client_gives_up_during_a_failover(kind, pop):
+@pytest.mark.parametrize("kind, first, last", [("list", "RPOP {q}", ""), ("sorted_set", "ZPOPMIN {q}", ""),
+                                               ("list", "SET first 1", "RPOP {q}")])
+def test_pop_whose_client_gives_up_during_a_failover(kind, first, last):
+    """The node does not read from a client that waits, and the empty lines keep it from finding the end in time."""
     _, add, read = KINDS[kind]
     with nodes.Cluster(build.SERVER, 3) as members:
         leader, follower = members.leader(), members.follower()
@@ -107,10 +109,13 @@ def test_pop_whose_client_gives_up_during_a_failover(kind, pop):
             suspend(third)
             leader.kill()
             with Connection(follower) as worker:
-                worker.send(*pop.split())
-                await_fact(lambda: f"cmd={pop.split()[0].lower()}" in client.ask("CLIENT LIST"), "the pop waits")
+                worker.send(*first.split())
+                waits = f"cmd={first.split()[0].lower()}"
+                await_fact(lambda: waits in client.ask("CLIENT LIST"), "the command waits")
+                worker.socket.sendall(b"\r\n" * 30000 + f"{last}\r\n".encode())
             resume(third)
             nodes.await_ok(follower, "SET after election")
+            await_fact(lambda: client.info("connected_clients") == "1", "the node has closed the connection")
             await_jobs(client, read)
 
 

@@ -35,6 +35,7 @@ admin = declare_dependency(dependencies: admin_dependencies, link_with: static_l
   'move.c',
   'node_settings.c',
   'programs.c',
+  'redis_url.c',
   'restore/dump.c',
   'restore/history.c',
   'restore/load.c',

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "src/admin/core/text.h"
+#include "src/admin/rewrite.h"
 #include "src/admin/survey.h"
 #include "src/admin/terminal.h"
 
@@ -18,6 +19,13 @@ static volatile sig_atomic_t is_interrupted;
 int64_t remote_min_replicas(struct remote *remote) {
     const char *value = remote_setting(remote, "min-replicas-to-write");
     return value == NULL ? -1 : text_number(bytes_of_text(value));
+}
+
+bool remote_set_fence(struct remote *remote, bool is_on) {
+    int64_t minimum = remote_min_replicas(remote);
+    const char *value = formatted("%lld", (long long)(minimum % FENCE + (is_on ? FENCE : 0)));
+    return minimum >= 0 &&
+           remote_call(remote, WORDS("CONFIG", "SET", "min-replicas-to-write", value)) != NULL;
 }
 
 const char *remote_fence_obstacle(struct remote *remote) {
@@ -57,7 +65,7 @@ const char *remote_advice(const struct remote *remote) {
 
 /* --- The cluster ------------------------------------------------------------------------------ */
 
-struct move *move_open(const struct invocation *invocation) {
+struct move *move_open(const struct invocation *invocation, bool takes_cluster_mode) {
     static struct move move;
     move.target = target_open(invocation);
     move.redis.endpoint.connect_timeout_ms = move.target->connect_timeout_ms;
@@ -66,7 +74,8 @@ struct move *move_open(const struct invocation *invocation) {
     for (size_t i = 0; i < move.view.node_count; i++) {
         const struct node *node = &move.view.nodes[i];
         if (node->answer == NULL || node->is_witness) continue;
-        if (move.view.shard_count > 1 || answer_number(node->answer, "cluster_enabled") == 1)
+        if (!takes_cluster_mode &&
+            (move.view.shard_count > 1 || answer_number(node->answer, "cluster_enabled") == 1))
             fail("use a cluster without cluster-enabled, or for a Redis Cluster: hamok-move-in",
                  "Hamok cannot follow a Redis in cluster mode");
         if (node->is_leader) move.node = &move.nodes[move.node_count];
@@ -105,6 +114,15 @@ const char *move_promotion(bool is_forced) {
     return formatted("`%s`, and then: %s",
                      HAMOK("cli", "REPLICAOF", "NO", "ONE", is_forced ? "FORCE" : NULL),
                      move_command(WORDS("cut-over")));
+}
+
+bool move_replica_address(const struct move *move, struct bytes line, struct address *address) {
+    const struct address *source = &move->redis.endpoint.address;
+    if (!answer_line_address(line, address)) return false;
+    /* Redis means its own machine, which may not be ours. */
+    if (address_is_loopback(address) && !address_is_loopback(source))
+        memcpy(address->host, source->host, HOST_SIZE);
+    return true;
 }
 
 const char *move_record_path(const struct move *move) {
@@ -194,4 +212,88 @@ enum copy_state move_await_copy(struct move *move, int seconds) {
         progress("Waiting: %s", last = wait);
         reported = now;
     }
+}
+
+/* --- The nodes' link to Redis ----------------------------------------------------------------- */
+
+static bool is_set(const struct move *move, const struct node *node, const char *name,
+                   const char *value) {
+    const char *present = request_setting(move->target, node, name);
+    return present != NULL && strcmp(present, value) == 0;
+}
+
+/* tls-replication also turns on TLS between the nodes, which must stay as it is. */
+static bool encrypts_links(const struct move *move, const struct node *node) {
+    return is_set(move, node, "tls-cluster", "yes") || is_set(move, node, "tls-replication", "yes");
+}
+
+void move_check_link(const struct move *move, const struct node *node) {
+    const struct address *source = &move->redis.endpoint.address;
+    bool has_tls = move->redis.endpoint.tls != NULL;
+    if (address_is_loopback(source) && !address_is_loopback(&node->address) &&
+        strcmp(node->address.host, move->view.nodes[0].address.host) != 0)
+        fail("name Redis by an address that all nodes can reach", "on %s, %s is another machine",
+             node->name, source->host);
+    if (has_tls && is_set(move, node, "tls-cert-file", ""))
+        fail("set its tls-cert-file and tls-key-file, which hamok-certificates can create, and put "
+             "Redis's CA into its tls-ca-cert-file",
+             "%s needs a certificate to follow a Redis with TLS", node->name);
+    if (has_tls && move->view.node_count > 1 && !encrypts_links(move, node))
+        fail("turn on TLS between the nodes first, or follow a port of Redis without TLS",
+             "%s needs tls-cluster yes to follow a Redis with TLS", node->name);
+    if (request_has(move->target, node, "masterauth-file") &&
+        !is_set(move, node, "masterauth", move->redis.endpoint.password ?: ""))
+        fail("write Redis's password into that file, and restart the node",
+             "the masterauth-file of %s has another password", node->name);
+}
+
+/* tls-replication does not start without the certificates, which may have been set by hand. */
+const char *const *move_link_settings(const struct move *move) {
+    enum { TLS_COUNT = 8 };
+    static const char *const names[] = {
+        "tls-cert-file",        "tls-key-file",        "tls-key-file-pass",
+        "tls-client-cert-file", "tls-client-key-file", "tls-client-key-file-pass",
+        "tls-ca-cert-file",     "tls-ca-cert-dir",     [TLS_COUNT] = "masteruser",
+        "masterauth",           "replica-announced",   "tls-replication",
+        "tls-cluster",          "replicaof",           NULL};
+    return names + (move->redis.endpoint.tls != NULL ? 0 : TLS_COUNT);
+}
+
+/* With replica-announced no, a Redis Sentinel never promotes the cluster. */
+void move_set_link(const struct move *move, const struct node *node) {
+    const struct endpoint *source = &move->redis.endpoint;
+    if (is_set(move, node, "tls-replication", "yes"))
+        request(move->target, node, WORDS("CONFIG", "SET", "tls-cluster", "yes"));
+    request(move->target, node,
+            WORDS("CONFIG", "SET", "masteruser", source->user ? source->user : "", "masterauth",
+                  source->password ?: "", "replica-announced", "no", "tls-replication",
+                  source->tls != NULL ? "yes" : "no"));
+}
+
+/* NULL, or why the node may still have the password. */
+static const char *forget_redis(const struct node *node, struct remote *remote) {
+    const char *file = remote_setting(remote, "masterauth-file");
+    const char *const *store =
+        rewrite_is_supported(node)
+            ? WORDS("CONFIG", "STORE", "masterauth", "masteruser", "replica-announced", "replicaof")
+            : WORDS("CONFIG", "REWRITE");
+    bool is_done =
+        file != NULL &&
+        remote_call(remote, WORDS("CONFIG", "SET", "masterauth", "", "masteruser", "",
+                                  "replica-announced", "yes")) != NULL &&
+        (answer_field(node->answer, "config_file").size == 0 || remote_call(remote, store) != NULL);
+    return !is_done ? remote->error : file[0] != '\0' ? "in its masterauth-file" : NULL;
+}
+
+/* Unlike rewrite_all(), it needs no witness. */
+const char *move_clear_link(const struct move *move) {
+    const char *failures = "";
+    struct remote *remote = move->nodes;
+    for (size_t i = 0; i < move->view.node_count; i++) {
+        const struct node *node = &move->view.nodes[i];
+        if (node->is_witness) continue;
+        const char *error = node->answer == NULL ? node->error : forget_redis(node, remote++);
+        if (error != NULL) failures = formatted("%s %s (%s)", failures, node->name, error);
+    }
+    return failures;
 }

@@ -1,5 +1,5 @@
-/* move.h: what `follow` and `cut-over` share: the connections to Redis and to the data nodes, and
- * the wait for the copy. They derive each step from the state of these servers. */
+/* move.h: what `follow`, `cut-over` and `go-back` share: the connections to Redis and to the data
+ * nodes, and the wait for the copy. They derive each step from the state of these servers. */
 #pragma once
 
 #include "src/admin/client/request.h"
@@ -19,6 +19,7 @@ enum { FENCE = 1000 * 1000 };
 
 /* Its min-replicas-to-write, or -1 on failure. */
 int64_t remote_min_replicas(struct remote *remote);
+bool remote_set_fence(struct remote *remote, bool is_on);
 /* Why the cut-over could not stop the writes of this Redis, or NULL. It changes nothing. */
 const char *remote_fence_obstacle(struct remote *remote);
 /* The hosts of the connected Redis Sentinels, each after a space. NULL on failure. */
@@ -34,7 +35,7 @@ struct move {
 };
 
 /* Surveys the cluster, and calls move_observe(). Call it once. */
-struct move *move_open(const struct invocation *invocation);
+struct move *move_open(const struct invocation *invocation, bool takes_cluster_mode);
 /* The options replace those of `files`. */
 struct ssl_ctx_st *move_load_tls(const struct invocation *invocation, struct tls_files files);
 /* Like hamok_command(), for `follow` and `cut-over`, which need the files of move_load_tls(). */
@@ -42,6 +43,8 @@ const char *move_command(const char *const *words);
 /* The commands that end the following without a fence, and with `is_forced` without a whole copy.
  */
 const char *move_promotion(bool is_forced);
+/* Where we reach the replica in a line slaveN of Redis's INFO. */
+bool move_replica_address(const struct move *move, struct bytes line, struct address *address);
 /* The file in which `follow` leaves the INFO of a Redis with Sentinels, for its list of replicas.
  * NULL if the directory is not writable. */
 const char *move_record_path(const struct move *move);
@@ -53,3 +56,11 @@ enum copy_state move_observe(struct move *move);
  * program after `seconds`. With 0, it also needs a working link, and waits while there is no error.
  */
 enum copy_state move_await_copy(struct move *move, int seconds);
+
+/* Ends the program unless this data node could follow Redis with our login and TLS. */
+void move_check_link(const struct move *move, const struct node *node);
+/* Gives it those settings. rewrite.h stores the items of move_link_settings(). */
+void move_set_link(const struct move *move, const struct node *node);
+const char *const *move_link_settings(const struct move *move);
+/* Removes the login from all data nodes and their files. Returns those that have failed. */
+const char *move_clear_link(const struct move *move);

@@ -8,7 +8,6 @@
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"
 #include "src/admin/move.h"
-#include "src/admin/rewrite.h"
 #include "src/admin/terminal.h"
 
 enum { REPLICAS_MAX = 64, CATCH_UP_SECONDS = 10, PROMOTIONS_MAX = 5 };
@@ -28,13 +27,6 @@ static bool is_following(void) {
 
 /* --- The fence -------------------------------------------------------------------------------- */
 
-static bool set_fence(struct remote *server, bool is_on) {
-    int64_t minimum = remote_min_replicas(server);
-    const char *value = formatted("%lld", (long long)(minimum % FENCE + (is_on ? FENCE : 0)));
-    return minimum >= 0 &&
-           remote_call(server, WORDS("CONFIG", "SET", "min-replicas-to-write", value)) != NULL;
-}
-
 static bool store_fence(struct remote *server) {
     return remote_call(server, WORDS("CONFIG", "REWRITE")) != NULL;
 }
@@ -46,7 +38,7 @@ static void leave(void) {
     bool lifts = at_exit == FENCE_LIFTED && state != COPY_ONLY && state != COPY_NONE;
     for (size_t i = 0; i < (lifts ? server_count : 1); i++) {
         const char *name = remote_name(servers[i]);
-        if (!lifts || !set_fence(servers[i], false)) {
+        if (!lifts || !remote_set_fence(servers[i], false)) {
             fprintf(stderr,
                     "%s may refuse writes. Repeat hamok cut-over. Or, if hamok status shows that "
                     "the cluster still follows, send that Redis %s and CONFIG REWRITE.\n",
@@ -59,22 +51,13 @@ static void leave(void) {
     }
 }
 
-static bool replica_address(struct bytes line, struct address *address) {
-    const struct address *source = &move->redis.endpoint.address;
-    if (!answer_line_address(line, address)) return false;
-    /* Redis means its own machine, which may not be ours. */
-    if (address_is_loopback(address) && !address_is_loopback(source))
-        memcpy(address->host, source->host, HOST_SIZE);
-    return true;
-}
-
 /* Advances `info` to its next replica, and asks that one. Its `info` is empty after a failure. */
 static struct remote *next_replica(struct bytes *info) {
     for (struct bytes line;
          replica_count < REPLICAS_MAX && text_next_numbered(info, "slave", &line);) {
         struct remote *replica = &replicas[replica_count];
         replica->endpoint = move->redis.endpoint;
-        if (!replica_address(line, &replica->endpoint.address)) continue;
+        if (!move_replica_address(move, line, &replica->endpoint.address)) continue;
         replica_count++;
         remote_refresh(replica);
         return replica;
@@ -135,7 +118,8 @@ static bool is_listed(const struct address *address) {
     struct bytes info = move->redis.info;
     struct address listed;
     for (struct bytes line; text_next_numbered(&info, "slave", &line);)
-        if (replica_address(line, &listed) && address_equal(address, &listed)) return true;
+        if (move_replica_address(move, line, &listed) && address_equal(address, &listed))
+            return true;
     return false;
 }
 
@@ -169,7 +153,7 @@ static void stop_writes(void) {
     if (at_exit == FENCE_IGNORED) at_exit = FENCE_LIFTED;
     remote_call(&move->redis, WORDS("CLIENT", "PAUSE", "15000", "WRITE"));
     for (size_t i = 0; i < server_count; i++) {
-        if (!set_fence(servers[i], true))
+        if (!remote_set_fence(servers[i], true))
             fail("repeat the command", "%s: %s", remote_name(servers[i]), servers[i]->error);
         is_stored[i] = store_fence(servers[i]);
         if (!is_stored[i])
@@ -268,34 +252,6 @@ static void disconnect_clients(void) {
     }
 }
 
-/* NULL, or why the node may still have the password. */
-static const char *forget_redis(const struct node *node, struct remote *remote) {
-    const char *file = remote_setting(remote, "masterauth-file");
-    const char *const *store =
-        rewrite_is_supported(node)
-            ? WORDS("CONFIG", "STORE", "masterauth", "masteruser", "replica-announced", "replicaof")
-            : WORDS("CONFIG", "REWRITE");
-    bool is_done =
-        file != NULL &&
-        remote_call(remote, WORDS("CONFIG", "SET", "masterauth", "", "masteruser", "",
-                                  "replica-announced", "yes")) != NULL &&
-        (answer_field(node->answer, "config_file").size == 0 || remote_call(remote, store) != NULL);
-    return !is_done ? remote->error : file[0] != '\0' ? "in its masterauth-file" : NULL;
-}
-
-/* Unlike rewrite_all(), it needs no witness. Returns the nodes that have failed. */
-static const char *remove_password(void) {
-    const char *failures = "";
-    struct remote *remote = move->nodes;
-    for (size_t i = 0; i < move->view.node_count; i++) {
-        const struct node *node = &move->view.nodes[i];
-        if (node->is_witness) continue;
-        const char *error = node->answer == NULL ? node->error : forget_redis(node, remote++);
-        if (error != NULL) failures = formatted("%s %s (%s)", failures, node->name, error);
-    }
-    return failures;
-}
-
 /* The nodes have the login. False if none of them knows of a Redis. */
 static bool find_redis(const struct invocation *invocation) {
     struct endpoint *source = &move->redis.endpoint;
@@ -330,7 +286,7 @@ static bool has_leftovers(void) {
 }
 
 static int run(const struct invocation *invocation) {
-    move = move_open(invocation);
+    move = move_open(invocation, false);
     bool is_known = find_redis(invocation), promotes = is_following();
     if (!is_known && (promotes || !has_leftovers()))
         fail(formatted("run: %s", HAMOK("follow", "URL")), "the cluster follows no Redis");
@@ -351,7 +307,7 @@ static int run(const struct invocation *invocation) {
     const char *record = is_known ? move_record_path(move) : NULL;
     if (record != NULL) unlink(record);
     int64_t minimum = promotes ? remote_min_replicas(&move->redis) : -1;
-    const char *failures = remove_password(),
+    const char *failures = move_clear_link(move),
                *name = is_known ? remote_name(&move->redis) : "Redis";
     if (minimum >= 0 && minimum < FENCE)
         fail("stop it at once, and point your applications at the cluster",

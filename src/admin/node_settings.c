@@ -22,9 +22,10 @@ static void add_export(const struct target *target, const struct node *node,
 }
 
 struct exports node_settings_read(const struct membership *cluster, const struct node *except) {
-    const struct view *view = &cluster->view;
+    const struct view *view = &cluster->group;
     const struct node *first = view_data_node(view);
     struct exports exports = {0};
+    if (view->node_count == 0) return (struct exports){.error = "no node of the shard answers"};
     if (first != except) add_export(&cluster->target, first, &exports);
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
         if (node != first && node != except && node->serves && node->is_voter && !node->is_witness)
@@ -140,7 +141,7 @@ static bool align(const struct target *target, const struct exports *exports,
 
 /* A line on the new node would keep alive a user or a password that the others' files have lost. */
 static bool may_store_users(const struct membership *cluster, const struct node *added) {
-    const struct view *view = &cluster->view;
+    const struct view *view = &cluster->group;
     if (added->is_witness || request_has(&cluster->target, added, "aclfile")) return false;
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
         if (!node->serves || node->is_witness) continue;

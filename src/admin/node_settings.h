@@ -12,7 +12,7 @@ struct exports {
     const char *error;               /* NULL unless a node has failed */
 };
 
-/* Asks the voting data nodes that serve, apart from `except`, which may be NULL. */
+/* Asks the chosen shard's voting data nodes that serve, apart from `except`, which may be NULL. */
 struct exports node_settings_read(const struct membership *cluster, const struct node *except);
 
 struct new_node {

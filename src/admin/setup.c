@@ -1,10 +1,8 @@
 /* setup.c: see setup.h. */
 #include "src/admin/setup.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -61,23 +59,29 @@ static const char *const *list_files(const char *setup, const char *host) {
     return file_list(formatted("%s/%s", setup, host), "*.@(conf|acl)");
 }
 
+/* The names of the machines' folders, and then NULL. Valid until the next call. */
+static const char *const *list_hosts(const char *setup) {
+    static struct buffer hosts;
+    if (access(setup, R_OK) != 0)
+        misuse("run hamok as its owner", "cannot read %s: %s", setup, strerror(errno));
+    hosts.size = 0;
+    for (const char *const *path = file_list(setup, "[!.]*"); *path != NULL; path++) {
+        const char *host = strrchr(*path, '/') + 1;
+        if (access(copy_path(setup, host), F_OK) == 0) buffer_append(&hosts, &host, sizeof(host));
+    }
+    buffer_append(&hosts, &(const char *){NULL}, sizeof(const char *));
+    return (const char *const *)hosts.data;
+}
+
 size_t setup_list_machines(const char *setup, struct address machines[static URL_HOSTS_MAX]) {
     const char *port_name = setup_has_tls(setup) ? "tls-port" : "port";
-    struct dirent **entries;
-    int entry_count = scandir(setup, &entries, NULL, alphasort);
-    if (entry_count < 0)
-        misuse("run hamok as its owner", "cannot read %s: %s", setup, strerror(errno));
     size_t count = 0;
-    for (int i = 0; i < entry_count; i++) {
-        const char *host = entries[i]->d_name;
-        if (count < URL_HOSTS_MAX && access(copy_path(setup, host), F_OK) == 0) {
-            int64_t port = text_number(value_of(copy_path(setup, host), port_name));
-            count +=
-                address_make(&machines[count], bytes_of_text(host), port < 0 ? DEFAULT_PORT : port);
-        }
-        free(entries[i]);
+    for (const char *const *host = list_hosts(setup); *host != NULL && count < URL_HOSTS_MAX;
+         host++) {
+        int64_t port = text_number(value_of(copy_path(setup, *host), port_name));
+        count +=
+            address_make(&machines[count], bytes_of_text(*host), port < 0 ? DEFAULT_PORT : port);
     }
-    free(entries);
     if (count == 0)
         misuse("restore the folders, or use --url", "%s has no folder of a machine", setup);
     return count;
@@ -141,22 +145,45 @@ static bool has_old_password(const char *setup, const char *path) {
     return is_old;
 }
 
+/* How often a list, with commas or spaces, has the address. NULL stands for any. */
+static size_t count_listed(struct bytes list, const struct address *address) {
+    size_t count = 0;
+    struct address item;
+    for (struct bytes word, text; text_split(&list, ' ', &word);)
+        while (text_split(&word, ',', &text))
+            count += address == NULL ||
+                     (address_parse(&item, text, DEFAULT_PORT) && address_equal(&item, address));
+    return count;
+}
+
+const struct node *setup_find_peer(const char *setup, const struct view *view, const char *host) {
+    struct bytes list = value_of(copy_path(setup, host), "cluster");
+    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
+        if (count_listed(list, view_address(node)) > 0) return node;
+    return NULL;
+}
+
 static bool has_old_members(const struct view *view, const struct shard *shard, struct bytes list) {
-    size_t listed = 0, found = 0;
-    struct address address;
-    for (struct config_address item; list.size > 0; listed++) {
-        if (!config_next_address(&list, &item) || !address_make(&address, item.host, item.port))
-            continue;
-        for (size_t i = shard->first; i < shard->first + shard->count; i++)
-            found += address_equal(&view->nodes[i].address, &address);
-    }
-    return shard->serves && listed > 0 && (found != listed || listed != shard->count);
+    size_t listed = count_listed(list, NULL), found = 0;
+    for (size_t i = shard->first; i < shard->first + shard->count; i++)
+        found += count_listed(list, view_address(&view->nodes[i]));
+    return shard->serves && shard->reporter != NULL && listed > 0 &&
+           (found != listed || listed != shard->count);
+}
+
+/* With such a file and an empty directory, its shard would not find the others. */
+static bool has_old_meet(const struct view *view, const struct node *node, struct bytes list) {
+    for (const struct node *other = view->nodes; other < view->nodes + view->node_count; other++)
+        if (view->shards[other->shard].reporter == NULL ||
+            (other->shard != node->shard && count_listed(list, view_address(other)) > 0))
+            return false;
+    return view->shard_count > 1 && !node->is_witness;
 }
 
 void setup_find_outdated(const char *setup, struct view *view) {
     struct bytes secret = value_of(common_path(setup), "raft-secret");
     for (struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
-        const char *copy = copy_path(setup, node->address.host);
+        const char *copy = copy_path(setup, view_address(node)->host);
         if (access(copy, F_OK) != 0) continue;
         if (has_old_password(setup, copy))
             node->outdated_copy = "an old password";
@@ -164,6 +191,8 @@ void setup_find_outdated(const char *setup, struct view *view) {
             node->outdated_copy = "an old raft-secret";
         else if (has_old_members(view, &view->shards[node->shard], value_of(copy, "cluster")))
             node->outdated_copy = "an old list of members";
+        else if (has_old_meet(view, node, value_of(copy, "cluster-meet")))
+            node->outdated_copy = "no other shard in cluster-meet";
     }
 }
 
@@ -172,9 +201,8 @@ void setup_check_writable(const char *setup) {
     if (access(setup, W_OK) != 0)
         fail("run hamok as its owner", "cannot write to %s: %s", setup, strerror(errno));
     check_text(common_path(setup));
-    struct address machines[URL_HOSTS_MAX];
-    for (size_t i = setup_list_machines(setup, machines); i-- > 0;)
-        for (const char *const *path = list_files(setup, machines[i].host); *path != NULL; path++)
+    for (const char *const *host = list_hosts(setup); *host != NULL; host++)
+        for (const char *const *path = list_files(setup, *host); *path != NULL; path++)
             check_text(*path);
 }
 
@@ -191,10 +219,9 @@ static void set_line(const char *path, const char *name, const char *value) {
 
 void setup_set(const char *setup, const char *name, const char *value, bool skips_witnesses) {
     set_line(common_path(setup), name, value);
-    struct address machines[URL_HOSTS_MAX];
-    for (size_t i = setup_list_machines(setup, machines); i-- > 0;)
-        if (!skips_witnesses || !setup_is_witness(setup, machines[i].host))
-            set_line(copy_path(setup, machines[i].host), name, value);
+    for (const char *const *host = list_hosts(setup); *host != NULL; host++)
+        if (!skips_witnesses || !setup_is_witness(setup, *host))
+            set_line(copy_path(setup, *host), name, value);
 }
 
 static void drop_lines(const char *path, const char *name) {
@@ -206,9 +233,8 @@ static void drop_lines(const char *path, const char *name) {
 
 void setup_unset(const char *setup, const char *name) {
     drop_lines(common_path(setup), name);
-    struct address machines[URL_HOSTS_MAX];
-    for (size_t i = setup_list_machines(setup, machines); i-- > 0;)
-        drop_lines(copy_path(setup, machines[i].host), name);
+    for (const char *const *host = list_hosts(setup); *host != NULL; host++)
+        drop_lines(copy_path(setup, *host), name);
 }
 
 struct bytes setup_read_lines(const char *setup, const char *host) {
@@ -234,14 +260,13 @@ static bool set_password(const char *path, const char *user, const char *passwor
 const char *setup_set_password(const char *setup, const char *user, const char *password) {
     const char *incomplete = NULL, *including = NULL;
     bool is_common = set_password(common_path(setup), user, password), is_anywhere = false;
-    struct address machines[URL_HOSTS_MAX];
-    for (size_t i = setup_list_machines(setup, machines); i-- > 0;) {
-        if (setup_is_witness(setup, machines[i].host)) continue;
+    for (const char *const *host = list_hosts(setup); *host != NULL; host++) {
+        if (setup_is_witness(setup, *host)) continue;
         bool is_found = false;
-        for (const char *const *path = list_files(setup, machines[i].host); *path != NULL; path++)
+        for (const char *const *path = list_files(setup, *host); *path != NULL; path++)
             is_found |= set_password(*path, user, password);
         is_anywhere |= is_found;
-        const char *copy = copy_path(setup, machines[i].host);
+        const char *copy = copy_path(setup, *host);
         if (!is_found && (lookup(copy, "user admin") != NULL || lookup(copy, "user app") != NULL))
             incomplete = copy;
         if (lookup(copy, "include") != NULL || lookup(copy, "aclfile") != NULL) including = copy;
@@ -276,6 +301,27 @@ void setup_set_aside(const char *setup, const char *host) {
         fail("check the permissions, and repeat the command", "cannot move the folder %s to %s: %s",
              host, place, strerror(errno));
     progress("Moved the old folder of %s to %s", host, place);
+}
+
+static bool has_member_on(const struct view *view, const char *host) {
+    for (size_t i = 0; i < view->node_count; i++)
+        if (strcmp(view_address(&view->nodes[i])->host, host) == 0) return true;
+    return false;
+}
+
+/* The address's own folder goes last, so that a repetition finds the others. */
+void setup_set_shard_aside(const char *setup, const struct view *view,
+                           const struct address *address) {
+    struct bytes own = value_of(copy_path(setup, address->host), "cluster");
+    for (const char *const *host = list_hosts(setup); *host != NULL; host++) {
+        struct address other;
+        if (address_make(&other, bytes_of_text(*host), address->port) &&
+            !address_equal(&other, address) && !has_member_on(view, *host) &&
+            count_listed(own, &other) > 0 &&
+            count_listed(value_of(copy_path(setup, *host), "cluster"), address) > 0)
+            setup_set_aside(setup, *host);
+    }
+    if (!has_member_on(view, address->host)) setup_set_aside(setup, address->host);
 }
 
 void setup_drop_users(const char *setup, const char *host) {

@@ -1,10 +1,11 @@
 /* setup.h: the set-up directory that hamok-init writes. It has common.conf, a file USER-password
- * for each user, and a folder HOST with the first hamok.conf of each machine. */
+ * for each user, and a folder HOST with the first hamok.conf of each machine. That file's
+ * `cluster` line says which shard the machine belongs to. */
 #pragma once
 
 #include "src/admin/core/view.h"
 
-/* Fills `machines` with the address of each folder's node, and returns their number. */
+/* Fills `machines` with the addresses of the first folders' nodes, and returns their number. */
 size_t setup_list_machines(const char *setup, struct address machines[static URL_HOSTS_MAX]);
 /* The text of the machine's hamok.conf. Empty if it has no folder. */
 struct bytes setup_read_copy(const char *setup, const char *host);
@@ -13,7 +14,10 @@ bool setup_has_tls(const char *setup);
 /* NULL if the set-up has no such password. */
 const char *setup_user_password(const char *setup, const char *user);
 const char *setup_witness_password(const char *setup, const char *host);
-/* Sets `outdated_copy` of the nodes whose hamok.conf has an old password, secret or member list. */
+/* A node of the view that the folder's `cluster` line names, or NULL. */
+const struct node *setup_find_peer(const char *setup, const struct view *view, const char *host);
+/* Sets `outdated_copy` of the nodes whose hamok.conf has an old password, secret or list of nodes.
+ */
 void setup_find_outdated(const char *setup, struct view *view);
 
 /* Ends the program unless it can write the set-up, and understands its files. It may be NULL. */
@@ -34,5 +38,8 @@ void setup_set_line(const char *setup, const char *host, const char *name, const
 /* Moves the machine's folder, if it has one, to removed_machines. It is never deleted, because it
  * may have the last copy of the users' rules. */
 void setup_set_aside(const char *setup, const char *host);
+/* The same for the machines of the address's shard, except those that have a node of the view. */
+void setup_set_shard_aside(const char *setup, const struct view *view,
+                           const struct address *address);
 /* Takes the users out of a data node's hamok.conf, after saving that file in removed_machines. */
 void setup_drop_users(const char *setup, const char *host);

@@ -35,22 +35,45 @@ static bool choose_witness(const struct node *node, bool has_flag) {
 }
 
 static void check_old(const struct node *node, bool is_witness, bool has_yes) {
-    const struct view *view = &add.cluster.view;
+    const struct view *view = &add.cluster.group;
     const struct node *old = members_find(view, &add.old);
     if (old == NULL && (node == NULL || !node->is_voter))
         fail("give --replace a name that hamok status shows", "%s is not a member", add.old_name);
     if (old == NULL || !add.replaces_other) return;
-    bool has_other_data = false;
-    for (const struct node *other = view->nodes; other < view->nodes + view->node_count; other++)
-        has_other_data |= other != old && other->is_voter && !other->is_witness;
-    if (is_witness && !has_other_data)
+    if (is_witness && !members_has_other_data(view, old))
         fail("omit --witness", "a witness cannot replace the last data node");
     if (node != NULL && node->is_voter)
         confirm(has_yes, formatted("%s is a voter already. Remove %s?", node->name, old->name));
 }
 
-static void prepare(const struct invocation *invocation) {
+/* Each name that belongs to a member says which shard is meant. */
+static size_t find_shard(const char *shard_of) {
     const struct view *view = &add.cluster.view;
+    const char *names[] = {shard_of, add.old_name, add.name};
+    const struct node *first = NULL;
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        if (names[i] == NULL) continue;
+        struct address address = membership_resolve(&add.cluster, names[i]);
+        const struct node *node = members_find(view, &address);
+        if (node == NULL && i == 0)
+            fail("give --shard-of a name that hamok status shows", "%s is not a member", shard_of);
+        if (node != NULL && first != NULL && node->shard != first->shard)
+            fail("name members of one shard. To change its shard, a machine must first be removed",
+                 "%s and %s are members of different shards", node->name, first->name);
+        if (first == NULL) first = node;
+    }
+    if (first != NULL || view->shard_count == 1) return first != NULL ? first->shard : 0;
+    if (add.old_name != NULL)
+        fail("give --replace a name that hamok status shows", "%s is not a member", add.old_name);
+    misuse(formatted("name any member of its shard, as in: %s. For a new shard, see: hamok help "
+                     "shard add",
+                     HAMOK("add", add.name, "--shard-of", view->nodes[0].name)),
+           "the cluster has %zu shards, so %s needs --shard-of or --replace", view->shard_count,
+           add.name);
+}
+
+static void prepare(const struct invocation *invocation) {
+    const struct view *view = &add.cluster.group;
     const struct node *node = members_find(view, &add.address);
     enum add_step step = members_add_step(view, &add.address, add.replaces_itself);
     if (step == ADD_AWAIT_VOTER && node->is_voter && members_is_lost(node))
@@ -67,7 +90,7 @@ static void prepare(const struct invocation *invocation) {
     add.is_new = step == ADD_JOIN || step == ADD_REPLACE || (node != NULL && !node->is_voter);
     if (step == ADD_FINISH) progress("%s is a working member already", node->name);
     if (step == ADD_JOIN || (step == ADD_REPLACE && node->state != NODE_JOINING))
-        machine_prepare(&add.cluster, &add.address, is_witness);
+        machine_prepare(&add.cluster, &(struct machine){add.address, is_witness});
 }
 
 /* Returns what it waits for. The short timeout ends a REPLACE soon after this program. */
@@ -75,7 +98,7 @@ static const char *announce(const struct node *replaced) {
     const struct address_text address = address_text(&add.address);
     const char *id = replaced == NULL ? NULL : formatted("%lld", (long long)replaced->id);
     struct outcome outcome = request_try(
-        &add.cluster.target, view_data_node(&add.cluster.view),
+        &add.cluster.target, view_data_node(&add.cluster.group),
         WORDS("RAFT", "ADD", address.text, "TIMEOUT", "2000", id == NULL ? NULL : "REPLACE", id));
     const char *error = outcome.error, *waiting = formatted("%s to join", add.name);
     /* A success that never shows in the members belongs to a member with another name. */
@@ -92,7 +115,7 @@ static const char *announce(const struct node *replaced) {
 }
 
 static const char *describe_wait(const struct node *node) {
-    struct bytes line = answer_field(add.cluster.view.shards[0].reporter,
+    struct bytes line = answer_field(add.cluster.group.shards[0].reporter,
                                      formatted("raft_catch_up%lld", (long long)node->id));
     int64_t total = text_number(text_part(line, "total_bytes"));
     if (total > 0)
@@ -109,8 +132,8 @@ static const char *describe_wait(const struct node *node) {
 
 /* Returns what it waits for, or NULL once the node votes and has its settings. */
 static const char *advance(void) {
-    const struct node *node = members_find(&add.cluster.view, &add.address);
-    switch (members_add_step(&add.cluster.view, &add.address, add.replaces_itself)) {
+    const struct node *node = members_find(&add.cluster.group, &add.address);
+    switch (members_add_step(&add.cluster.group, &add.address, add.replaces_itself)) {
     case ADD_AWAIT_LEADER:
         return "the cluster to serve again";
     case ADD_JOIN:
@@ -156,16 +179,17 @@ static int run(const struct invocation *invocation) {
     if (add.old_name != NULL) add.old = membership_resolve(cluster, add.old_name);
     add.replaces_itself = address_equal(&add.old, &add.address);
     add.replaces_other = add.old_name != NULL && !add.replaces_itself;
+    membership_choose(cluster, find_shard(invocation_option(invocation, "--shard-of")));
     prepare(invocation);
     await_voter();
     /* RAFT ADD gives the host name to a member that was listed under its IP address. */
-    if ((add.earlier_ids >> (members_find(&cluster->view, &add.address)->id & 31) & 1) != 0) {
+    if ((add.earlier_ids >> (members_find(&cluster->group, &add.address)->id & 31) & 1) != 0) {
         membership_store(cluster);
         fail("to add a machine, give its name", "%s was a member already, and now has this name",
              add.name);
     }
     progress("%s is a voter", add.name);
-    const struct node *old = add.replaces_other ? members_find(&cluster->view, &add.old) : NULL;
+    const struct node *old = add.replaces_other ? members_find(&cluster->group, &add.old) : NULL;
     if (old != NULL) {
         membership_check_removal(cluster, old);
         membership_remove(cluster, &add.old);
@@ -181,6 +205,7 @@ static int run(const struct invocation *invocation) {
 
 static const struct option_row options[] = {
     {"--witness", NULL, "the machine votes and stores the data, but serves no clients"},
+    {"--shard-of", "MEMBER", "with several shards, join the one that has this member"},
     {"--replace", "OLD", "then remove this member, which may be down, or be HOST itself"},
     {"--timeout", "SECONDS", "give up after this long without progress (default: 600)"},
     {0},

@@ -5,21 +5,48 @@
 #include "src/admin/setup.h"
 #include "src/admin/terminal.h"
 
-/* Whether an interrupted removal, or an addition that was given up, has left something. */
-static bool has_traces(const struct membership *cluster, const struct address *address) {
+/* The node whose list of members still has the address after an interrupted removal, or NULL. */
+static const struct node *find_trace(const struct membership *cluster,
+                                     const struct address *address) {
     const struct view *view = &cluster->view;
-    const char *setup = cluster->target.setup,
-               *item = formatted(",%s,", address_text(address).text);
+    const char *item = formatted(",%s,", address_text(address).text);
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
         if (node->answer != NULL && answer_field(node->answer, "config_file").size > 0 &&
             strstr(formatted(",%s,", membership_setting(cluster, node, "cluster")), item) != NULL)
-            return true;
-    return setup != NULL && address->port == DEFAULT_PORT &&
-           setup_read_copy(setup, address->host).size > 0;
+            return node;
+    return NULL;
+}
+
+static bool is_last_data_node(const struct view *view, const struct node *node) {
+    struct view group = members_of_shard(view, node->shard);
+    return !members_has_other_data(&group, node);
+}
+
+/* Chooses the shard of the member, or of what an interrupted removal or addition has left. Without
+ * a set-up, a run that has ended between CONFIG SET and STORE leaves no trace. */
+static void choose_shard(struct membership *cluster, const struct address *address,
+                         const char *name) {
+    const struct view *view = &cluster->view;
+    const char *setup = cluster->target.setup;
+    const struct node *node = members_find(view, address) ?: find_trace(cluster, address);
+    if (node == NULL && setup != NULL && address->port == DEFAULT_PORT &&
+        setup_read_copy(setup, address->host).size > 0)
+        node = setup_find_peer(setup, view, address->host) ?: cluster->group.nodes;
+    if (node == NULL)
+        fail(formatted("use a name that hamok status shows. If its removal was interrupted, store "
+                       "the list of members with: %s",
+                       HAMOK("add", view->shard_count > 1 ? "MEMBER_OF_ITS_SHARD"
+                                                          : view_data_node(view)->name)),
+             "%s is not a member", name);
+    if (view->shard_count > 1 && view->shards[node->shard].reporter != NULL &&
+        node == members_find(view, address) && is_last_data_node(view, node))
+        fail(formatted("to remove the whole shard, run: %s", HAMOK("shard", "remove", name)),
+             "%s is the last data node of its shard", name);
+    membership_choose(cluster, node->shard);
 }
 
 static void check_min_replicas(const struct membership *cluster) {
-    const struct node *node = view_data_node(&cluster->view);
+    const struct node *node = view_data_node(&cluster->group);
     long long possible = answer_number(node->answer, "min_slaves_possible_slaves");
     const char *wanted = membership_setting(cluster, node, "min-replicas-to-write");
     if (possible > 0 && possible == text_number(bytes_of_text(wanted)))
@@ -42,18 +69,13 @@ static int run(const struct invocation *invocation) {
     static struct membership cluster;
     membership_open(&cluster, invocation);
     struct address address = membership_resolve(&cluster, invocation->arguments[0]);
-    const struct node *node = members_find(&cluster.view, &address);
+    choose_shard(&cluster, &address, invocation->arguments[0]);
+    const struct node *node = members_find(&cluster.group, &address);
     if (node != NULL) membership_check_removal(&cluster, node);
     if (node != NULL) check_min_replicas(&cluster);
-    /* Without a set-up, a run that has ended between CONFIG SET and STORE leaves no trace. */
-    if (node == NULL && !has_traces(&cluster, &address))
-        fail(formatted("use a name that hamok status shows. If its removal was interrupted, store "
-                       "the list of members with: %s",
-                       HAMOK("add", view_data_node(&cluster.view)->name)),
-             "%s is not a member", invocation->arguments[0]);
     membership_check_files(&cluster, NULL, node);
     if (node != NULL) {
-        ask(&cluster.view, node, invocation_option(invocation, "--yes") != NULL);
+        ask(&cluster.group, node, invocation_option(invocation, "--yes") != NULL);
         membership_remove(&cluster, &address);
     }
     membership_store(&cluster);

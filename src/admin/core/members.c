@@ -3,6 +3,18 @@
 
 #include "src/admin/core/text.h"
 
+enum { MEMBERS_MAX = 16 };
+
+struct view members_of_shard(const struct view *view, size_t shard) {
+    struct view group = *view;
+    group.shards += shard;
+    group.shard_count = 1;
+    group.home_shard = 0;
+    group.nodes += group.shards->first;
+    group.node_count = group.shards->count;
+    return group;
+}
+
 const char *members_resolve(const struct view *view, const char *text, struct address *address) {
     struct address other;
     if (!address_parse(address, bytes_of_text(text), 1) ||
@@ -46,6 +58,12 @@ int members_count_voters(const struct view *view, const struct node *except) {
     return count;
 }
 
+bool members_has_other_data(const struct view *view, const struct node *node) {
+    for (const struct node *other = view->nodes; other < view->nodes + view->node_count; other++)
+        if (other != node && other->is_voter && !other->is_witness) return true;
+    return false;
+}
+
 void members_list(const struct view *view, const struct address *added, const struct node *removed,
                   struct buffer *list) {
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
@@ -57,16 +75,43 @@ void members_list(const struct view *view, const struct address *added, const st
     buffer_append_byte(list, '\0');
 }
 
+void members_list_meet(const struct view *view, const struct machine *joining, size_t count,
+                       struct buffer *list) {
+    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
+        if (node->is_voter && !node->is_witness)
+            buffer_append_format(list, "%s,", address_text(view_address(node)).text);
+    for (size_t i = 0; i < count; i++)
+        if (!joining[i].is_witness && members_find(view, &joining[i].address) == NULL)
+            buffer_append_format(list, "%s,", address_text(&joining[i].address).text);
+    if (list->size > 0) list->size--;
+    buffer_append_byte(list, '\0');
+}
+
+const char *members_shard_fault(const struct view *view, const struct machine *machines,
+                                size_t count) {
+    size_t witnesses = 0;
+    for (size_t i = 0; i < count; i++) {
+        witnesses += machines[i].is_witness;
+        if (members_find(view, &machines[i].address) != NULL)
+            return "one of them is a member of another shard";
+        for (size_t k = 0; k < i; k++)
+            if (address_equal(&machines[i].address, &machines[k].address))
+                return "one of them is named twice";
+    }
+    if (count > MEMBERS_MAX) return "a shard has at most 16 members";
+    if (count % 2 == 0) return "an even number tolerates no more failures than one less";
+    return 2 * witnesses < count ? NULL : "it needs more data nodes than witnesses";
+}
+
 const char *members_removal_fault(const struct view *view, const struct node *node) {
-    int working = 0, data = 0, working_data = 0;
+    int working = 0, working_data = 0;
     for (const struct node *other = view->nodes; other < view->nodes + view->node_count; other++) {
         if (other == node || !other->is_voter) continue;
         working += members_works(other);
-        data += !other->is_witness;
         working_data += members_works(other) && !other->is_witness;
     }
     if (!node->is_voter) return NULL;
-    if (data == 0) return "it is the last data node";
+    if (!members_has_other_data(view, node)) return "it is the last data node";
     if (working_data == 0) return "no other data node works";
     return 2 * working > members_count_voters(view, node)
                ? NULL

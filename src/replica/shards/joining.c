@@ -5,6 +5,7 @@
  * not joined is known to no shard, so it can be wiped and started again. */
 #include "base/crc64.h"
 #include "src/replica/shards/shards_internal.h"
+#include "storages/core/keyspace/whole_databases.h"
 #include "storages/shards/claim_commands.h"
 
 /* What a round has found, in ascending order of importance. */
@@ -108,6 +109,27 @@ static bool replaces_shard(const struct replica *replica, const struct shard_rep
     return false;
 }
 
+/* A lost shard that starts with its old `cluster-slots` would otherwise take the slots, empty, as
+ * soon as they are held for its backup. */
+static bool empties_lost_slots(const struct replica *replica, const struct shard_report *report,
+                               struct buffer *error) {
+    const struct shard_claims *claims = &storages_shards(replica->storages)->claims;
+    if (claims->backup != 0 || claims->accepts_any_backup ||
+        storages_db_size(replica->storages, 0) > 0 || whole_databases_have_keys(replica->storages))
+        return false;
+    struct wire wire = {.rest = report->runs};
+    struct slot_run run;
+    for (uint32_t from = 0; slot_run_take(&wire, report->record_count, &from, &run);) {
+        if (run.epoch == EPOCH_FIRST || !slot_mask_has_any(claims->claimed, run.range)) continue;
+        buffer_append_format(error,
+                             "this group is empty, but claims the slots of a lost shard: start "
+                             "it from that shard's backup, or give up their keys with CLUSTER "
+                             "CLAIMSLOTS FORCE");
+        return true;
+    }
+    return false;
+}
+
 /* The answer is this group's id, and then the WELCOME. */
 static bool accepts_welcome(struct replica *replica, const struct shard_address *address,
                             struct bytes answer) {
@@ -116,7 +138,8 @@ static bool accepts_welcome(struct replica *replica, const struct shard_address 
     if (!shard_report_read(bytes_slice(answer, sizeof(struct shard_id), SIZE_MAX), &report))
         buffer_append_format(&error, "the cluster's answer is malformed");
     else if (!replaces_shard(replica, &report, &error) &&
-             claims_fit_report(replica->storages, &report, &error))
+             claims_fit_report(replica->storages, &report, &error) &&
+             !empties_lost_slots(replica, &report, &error))
         return true;
     note_finding(replica, FINDING_CONFLICT, address, buffer_bytes(&error));
     buffer_clear(&error);

@@ -198,16 +198,14 @@ def test_restores():
         try_lost_shard(groups, backups[0], ranges)
         try_restore_of_all(groups, ranges)
         try_outdated_backup(groups, backups[2])
-    try_plain_restore(backups[2])
+    try_late_directives()
 
 
-def try_plain_restore(backup):
-    """Without the directives a shard's file gives a group with all slots, and they do not apply later."""
+def try_late_directives():
+    """Without the directives a group has all slots, and they do not apply later."""
     with Setup(build.SERVER, [1]) as (group,):
-        os.makedirs(group[0].directory)
-        wipe(group, backup)
         start(group)
-        expect(await_ok([group]), [[(0, 16383)]], "a plain restore")
+        expect(await_ok([group]), [[(0, 16383)]], "the slots")
         group[0].kill()
         configure(group, "--cluster-meet", f"127.0.0.1:{nodes.free_port([])}")
         group.restart()

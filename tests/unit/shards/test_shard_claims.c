@@ -238,6 +238,22 @@ Test(claims, a_claim_is_granted_by_two_holders) {
     shard_box_end(&box);
 }
 
+Test(claims, an_empty_group_takes_the_slots_of_a_lost_shard_only_with_force) {
+    shard_box_begin(&box, 3, 1);
+    claim(A, "b", low, CLAIM_FIRST);
+    claim(B, "c", middle, 0);
+    join(B);
+    AWAIT(claims_of(B)->claimed_count == 0 && !claims_of(A)->vacant[middle.first]);
+    vacate(A, B);
+    AWAIT(claims_of(A)->vacant[middle.first]);
+    claim(C, NULL, middle, 0);
+    AWAIT(reports(C, "claims the slots of a lost shard"));
+    EXPECT(get(A, "c"), NOT_SERVED);
+    claim(C, NULL, middle, CLAIM_ANY_BACKUP);
+    AWAIT(is_served(C));
+    shard_box_end(&box);
+}
+
 Test(claims, a_forgotten_shard_stops_asking) {
     begin_with_rivals();
     EXPECT(run_shards(A, "FORGET", shard_box_node(&box, C)), "+OK");

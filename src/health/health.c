@@ -194,15 +194,14 @@ struct step {
     const char *purpose, *command;
 };
 
-/* The commands rewrite the configuration files, they do not cover several shards, and one change
- * has to finish before the next begins. */
+/* The commands rewrite the configuration files, and one change has to finish before the next. */
 static struct step change_members(const struct subject *subject, enum health_step step) {
     const struct health_facts *facts = subject->facts;
     uint32_t bit = 1u << subject->node,
              changing = facts->raised[HEALTH_CATCHING_UP] | facts->raised[HEALTH_NOT_GAINING];
     bool is_witness = (facts->witnesses & bit) != 0;
-    if (!subject->census->serves || facts->has_fixed_config || facts->has_other_shards ||
-        changing != 0 || count(facts->voters | facts->learners) == 1)
+    if (!subject->census->serves || facts->has_fixed_config || changing != 0 ||
+        count(facts->voters | facts->learners) == 1)
         return (struct step){0};
     if (step == HEALTH_STEP_REMOVE || (facts->learners & bit) != 0)
         return (struct step){"To go on without it", "hamok remove {node}"};

@@ -4,6 +4,10 @@
 #include <stdio.h>
 
 #include "src/server/cluster/profiles.h"
+#include "src/server/cluster/shard_contact.h"
+#include "storages/core/cluster/shard_state.h"
+
+enum { DEFAULT_PORT = 6379 };
 
 static void add_availability(const struct server *server, struct member_status *status) {
     const struct node_figures *figures = &status->figures;
@@ -41,17 +45,22 @@ static void add_lag(const struct server *server, const struct member_status *lea
     }
 }
 
-static void add_name(const struct node_figures *all, uint32_t count, struct member_status *status) {
+/* Other shards may run on the same host, on other ports. */
+static void add_name(const struct server *server, const struct node_figures *all, uint32_t count,
+                     struct member_status *status) {
+    const struct shard_state *shards = storages_shards(replica_storages(server->replica));
     const struct member *member = &status->figures.member;
-    uint32_t on_host = 0;
+    struct founding_address address = shard_contact_address_of(server, member);
+    uint32_t on_host =
+        shards != NULL && shard_state_count_listed(shards) > 1 && address.port != DEFAULT_PORT;
     for (uint32_t i = 0; i < count; i++)
         on_host += strcmp(all[i].member.host, member->host) == 0;
     if (on_host == 1)
-        snprintf(status->name, sizeof(status->name), "%s", member->host);
-    else if (strchr(member->host, ':') != NULL)
-        snprintf(status->name, sizeof(status->name), "[%s]:%u", member->host, member->port);
+        snprintf(status->name, sizeof(status->name), "%s", address.host);
+    else if (strchr(address.host, ':') != NULL)
+        snprintf(status->name, sizeof(status->name), "[%s]:%u", address.host, address.port);
     else
-        snprintf(status->name, sizeof(status->name), "%s:%u", member->host, member->port);
+        snprintf(status->name, sizeof(status->name), "%s:%u", address.host, address.port);
 }
 
 /* A node measures its memory for its reports only while it runs with its data loaded. */
@@ -82,7 +91,7 @@ void member_statuses_gather(const struct server *server, struct member_statuses 
                      ((profile.serves || profile.is_working_witness) && !profile.is_stopping);
         if (is_leaderless || !works) status->condition = MEMBER_NOT_SERVING;
         add_availability(server, status);
-        add_name(figures, members->count, status);
+        add_name(server, figures, members->count, status);
         add_memory(server, status);
         if (figures[i].is_leader) leader = status;
         if (figures[i].standing != RAFT_VOTER) continue;

@@ -182,9 +182,10 @@ static bool write_server_page(const char *path) {
              "one node. Acknowledged writes may be lost. It changes nothing unless --confirm names "
              "the last index, which it prints.");
     put_item("--print-secret FILE", "Print the secret in FILE, as requirepass-file would read it.");
-    put_item("--print-config FILE",
+    put_item("--print-config FILE [witness]",
              "Check the form of a configuration file, and print it with lower-case names, single "
-             "spaces and line feeds.");
+             "spaces and line feeds. For a witness, leave out the directives that only data nodes "
+             "need.");
     put_item("--print-directive NAME FILE...",
              "Print the last value of a directive in these files, or in the directives that follow "
              "them. It does not read included files. The exit status is 1 if there is no value.");

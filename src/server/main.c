@@ -72,7 +72,7 @@ static int print_help(void) {
            "                    [--drop-modules] [--rdb-version-check strict]\n"
            "       hamok-server --merge-dumps OUT IN...\n"
            "       hamok-server --print-secret FILE\n"
-           "       hamok-server --print-config FILE\n"
+           "       hamok-server --print-config FILE [witness]\n"
            "       hamok-server --print-directive NAME FILE...\n"
            "       hamok-server -v or --version\n"
            "       hamok-server -h or --help\n\n"
@@ -366,8 +366,9 @@ int main(int count, char **arguments) {
         if (strcmp(option, "--split-dumps") == 0) return split_dumps_main(count - 2, arguments + 2);
         if (strcmp(option, "--print-secret") == 0 && count == 3)
             return secret_file_print(arguments[2]);
-        if (strcmp(option, "--print-config") == 0 && count == 3)
-            return config_print_file(arguments[2]);
+        if (strcmp(option, "--print-config") == 0 &&
+            (count == 3 || (count == 4 && strcmp(arguments[3], "witness") == 0)))
+            return config_print_file(arguments[2], count == 4);
         if (strcmp(option, "--print-directive") == 0 && count >= 3)
             return config_print_directive(count - 2, arguments + 2);
     }

@@ -92,6 +92,11 @@ class Site:
         files = glob.glob(machine.system.root + os.path.join("/session", pattern))
         subprocess.run(["cp", *files, self.machine_at(login).system.path(directory)], check=True, umask=0o022)
 
+    def fetch(self, machine, source, target):
+        login, _, directory = source.rpartition(":/")
+        subprocess.run(["cp", "-r", self.machine_at(login).system.path(directory),
+                        machine.system.path(f"session/{target}")], check=True, umask=0o022)
+
     def arguments(self, machine, command):
         """Of a shell that runs the command on that machine. It needs ENVIRONMENT."""
         script = "\n".join(["cd /session", *self.exports, command])
@@ -120,6 +125,8 @@ class Site:
                 self.systemctl(machine, words)
             elif program == "ssh" and words[1] == "systemctl":
                 self.systemctl(self.machine_at(words[0]), words[2:])
+            elif program == "scp" and words[0] == "-r":
+                self.fetch(machine, *words[1:])
             elif program == "scp":
                 self.scp(machine, *shlex.split(step.command)[1:])
             elif program == "export":

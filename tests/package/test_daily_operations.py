@@ -7,6 +7,7 @@ from harness.examples import Section
 from harness.waits import await_fact
 from package.machines import CONF
 from package.sites import Site
+from package.test_examples import add
 
 pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, pytest.mark.isolated("installed"), pytest.mark.starts_first]
 
@@ -67,7 +68,7 @@ def change_password(site):
 def copy_to_nodes(site, steps):
     """Returns when each node has loaded the files."""
     def reloads():
-        return [machine.log().count("use the reloaded certificate") for machine in site.machines.values()]
+        return [site.machines[name].log().count("use the reloaded certificate") for name in "abc"]
 
     before = reloads()
     site.run(steps)
@@ -95,6 +96,23 @@ def recover_lost_password(site):
     site.follow(ACCESS, "Recover from a lost password")
     check(not accepts(site, "admin", old), "the lost password is refused")
     check("admin-socket" not in site.machines["b"].system.read(CONF), "the socket is off again")
+
+
+@pytest.mark.long
+def test_lost_setup(prepared):
+    site = Site(prepared, "abcd")
+    site.follow("docs/start/cluster.md", "Set up a cluster with one command")
+    admin, app = shell(site, "cat hamok-setup/{admin,app}-password; rm -r hamok-setup").split()
+    site.follow("docs/operate/admin.md", "If the set-up is lost")
+    site.follow(ACCESS, "Recover from a lost password")
+    await_health(site)
+    rotate_ca(site)
+    expect([accepts(site, "admin", admin), accepts(site, "app", app)], [False, True], "the old passwords")
+    site.follow(ACCESS, "Change `raft-secret`")
+    site.follow(ACCESS, "Change a password")
+    check(not accepts(site, "app", app), "the application's old password is gone")
+    add(site, "d")
+    site.expect("a", "hamok cli -h d.example GET greeting", '"hello"')
 
 
 def change_settings(site):

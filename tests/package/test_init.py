@@ -75,6 +75,19 @@ def test_three_machines(prepared):
 
 
 @pytest.mark.long
+def test_two_shards(prepared):
+    operator = Operator(prepared, "abcd")
+    operator.create("--sentinel --shard a.example,b.example --witness c.example --shard d.example", 3)
+    await_fact(lambda: "cluster_slots_unavailable:0" in operator.ask("d.example", "INFO cluster"), "both shards serve")
+    for library in ("redis-py", "sentinel", "cluster"):
+        operator.expect_python(library)
+    operator.exports = [each.replace("6379/0", "6379/1") for each in operator.exports]
+    expect_bullmq(operator)
+    expect(operator.ask("a.example", "ACL LOG"), "", "what the libraries were refused")
+    operator.expect_no_differences()
+
+
+@pytest.mark.long
 def test_job_queues(prepared):
     operator = Operator(prepared, "a")
     operator.workstation.system.write("etc/hosts", f"{operator.workstation.address} a.example hamok.example\n")

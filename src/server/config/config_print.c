@@ -34,9 +34,17 @@ static int print(struct buffer *text) {
     return fflush(stdout) == 0 ? 0 : 2;
 }
 
-int config_print_file(const char *path) {
+int config_print_file(const char *path, bool is_for_witness) {
     struct buffer lines = {0};
-    return read_lines(path, true, &lines) ? print(&lines) : 2;
+    if (!read_lines(path, true, &lines)) return 2;
+    for (enum config_id id = 0; is_for_witness && id < CONFIG_ROW_COUNT; id++) {
+        if ((config_rows[id].flags & CONFIG_DATA_ONLY) == 0) continue;
+        struct buffer all = lines;
+        lines = (struct buffer){0};
+        config_drop(buffer_bytes(&all), config_rows[id].name, &lines);
+        buffer_clear(&all);
+    }
+    return print(&lines);
 }
 
 int config_print_directive(int count, char *const *arguments) {

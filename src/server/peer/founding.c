@@ -297,11 +297,14 @@ static bool describe_two_clusters(const struct founding *founding, char *text) {
     if (one == founding->count) return false;
     uint32_t other = find_member(founding, founding->answers[one].cluster);
     if (other == founding->count) return false;
-    (void)refuse(text,
-                 "%s:%u and %s:%u belong to different clusters, so this node joins neither: stop "
-                 "the wrong one and empty its data directory",
-                 founding->list[one].host, founding->list[one].port, founding->list[other].host,
-                 founding->list[other].port);
+    (void)refuse(
+        text,
+        "%s:%u and %s:%u belong to different clusters, so this node joins neither. If they "
+        "are different shards, list only the members of one in this node's `cluster`, as hamok add "
+        "--shard-of does. "
+        "Otherwise see \"Two clusters instead of one\" in the manual",
+        founding->list[one].host, founding->list[one].port, founding->list[other].host,
+        founding->list[other].port);
     return true;
 }
 

@@ -62,6 +62,13 @@ REFUSED = [
     (["--sentinel", "cache", "a.example", "b.example"], 2, "--sentinel=cache"),
     ([*THREE, "--sentinel", "cache"], 2, "--sentinel=cache"),
     (["--sentinel=a\nport 1", "a"], 2, "a master name has only"),
+    (["a", "--shard", "b"], 2, "after the --shard"),
+    (["--shard", "a", "--shard"], 2, "needs a value"),
+    (["--shard", "a,b,c", "--shard", "c,d,e"], 1, "twice"),
+    (["--shard", "a,b", "--shard", "c,d", "--witness", "e,f"], 1, "(a b) tolerate no more failures than 1"),
+    (["--shard", "a", "--witness", "b,c", "--shard", "d,e,f"], 1, "more data nodes"),
+    (["--add", "--shard", "a"], 2, "hamok shard add"),
+    (["--cluster", "a", "b"], 2, "use --shard"),
     (["--add", "a", "--client-name", "b"], 2, "use --renew --client-name"),
 ]
 # Arguments, the folders that they create, and the master name.
@@ -180,6 +187,35 @@ def test_settings_of_the_checklist(work):
     common.write_text(re.sub("(maxmemory|raft-history|http-).*\n", "", common.read_text()))
     succeed(work, "--add", "f", "g")
     expect(settings("f"), [None] * 4, "a machine that is added to a set-up of 0.23 is like the others")
+
+
+def test_shards(work):
+    printed = succeed(work, *"--no-tls --sentinel --shard a b --witness c --shard=d,e,f --shard g".split())
+    found = {host: directives(work / "hamok-setup" / host) for host in "acdg"}
+    expect([(each["cluster"].replace(":6379", ""), each.get("cluster-slots")) for each in found.values()],
+           [("a,b,c", "0-5460"), ("a,b,c", None), ("d,e,f", "5461-10921"), ("g", "10922-16383")], "the shards")
+    expect(found["g"]["cluster-meet"].replace(":6379", ""), "a,b,d,e,f,g", "all data nodes")
+    expect((found["c"]["cluster-enabled"], "cluster-meet" in found["c"]), ("yes", False), "the witness")
+    check("SENTINELS='a:26379,b:26379,c:26379'" in printed and "@a:6380'" in printed, printed)
+    expect_refusal(work, ["--add", "h"], 1, "hamok add HOST --shard-of")
+
+
+@pytest.mark.parametrize("line", ["cluster-meet d:6379", "CLUSTER-SLOTS 0-99\r", "cluster D:6379,e:6379"])
+def test_shards_that_were_set_up_by_hand(work, line):
+    succeed(work, "--no-tls", "a", "b", "c")
+    succeed(work, "--add", "d", "e")
+    path = work / "hamok-setup/d/hamok.conf"
+    path.write_text(f"{path.read_text()}{line}\n")
+    expect_refusal(work, ["--add", "f"], 1, "has shards")
+
+
+def test_joined_setups(work):
+    """Each has its own passphrase for the keys."""
+    succeed(work, "a")
+    succeed(work, "--dir=other", "b")
+    (work / "other/b").rename(work / "hamok-setup/b")
+    expect_refusal(work, ["--add", "c"], 1, "has shards")
+    expect(re.findall(r"root@(\w)", succeed(work, "--renew")), ["a", "b"], "the renewed certificates")
 
 
 def test_client_name_is_added(work):

@@ -41,6 +41,13 @@ def run_sentinel():
     return result
 
 
+def run_cluster():
+    """With REDIS_CLUSTER_URL too. The keys are in different halves of the slots."""
+    client = redis.RedisCluster.from_url(os.environ["REDIS_CLUSTER_URL"], ssl_check_hostname=True,
+                                         ssl_ca_certs=redis.connection.parse_url(URL)["ssl_ca_certs"])
+    return sum(client.incrby(key, 21) for key in "ab")
+
+
 def run_rq():
     import rq
     queue = rq.Queue(connection=redis.from_url(URL))
@@ -58,5 +65,6 @@ def run_celery():
         return task.delay(21).get()
 
 
-assert {"redis-py": run_redis_py, "sentinel": run_sentinel, "rq": run_rq, "celery": run_celery}[sys.argv[1]]() == 42
+assert {"redis-py": run_redis_py, "sentinel": run_sentinel, "cluster": run_cluster, "rq": run_rq,
+        "celery": run_celery}[sys.argv[1]]() == 42
 print("done")

@@ -74,6 +74,33 @@ Test(members, keeps_the_quorum_and_a_data_node) {
     }
 }
 
+Test(members, lists_the_data_nodes_for_cluster_meet) {
+    const struct machine joining[] = {{{"e", 7}}, {{"f", 7}, true}, {{"a", 7}}};
+    struct view view = view_of("au bw cd dl");
+    struct buffer list = {0};
+    members_list_meet(&view, joining, COUNT_OF(joining), &list);
+    cr_expect_str_eq(list.data, "a:7,c:7,e:7");
+    buffer_clear(&list);
+}
+
+/* A capital stands for a witness. */
+Test(members, checks_a_new_shard) {
+    static const char *const cases[][2] = {
+        {"e", NULL},      {"efG", NULL},  {"efghi", NULL},      {"efa", "another shard"},
+        {"efE", "twice"}, {"ef", "even"}, {"eFG", "witnesses"}, {"efghijklmnopqrstu", "16"},
+    };
+    struct view view = view_of("au bu cu");
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct machine machines[32];
+        size_t count = 0;
+        for (const char *host = cases[i][0]; *host != '\0'; host++)
+            machines[count++] = (struct machine){{{*host | ' '}, 7}, *host < 'a'};
+        const char *fault = members_shard_fault(&view, machines, count);
+        cr_expect(cases[i][1] == NULL ? fault == NULL : fault != NULL && strstr(fault, cases[i][1]),
+                  "%s", cases[i][0]);
+    }
+}
+
 Test(members, resolves_hosts) {
     static const char *const cases[][2] = {
         {"A", "a:7"}, {"c", "c:9"},  {"new", "new:7"}, {"b:1", "b:1"}, {"::1", "[::1]:7"},

@@ -326,6 +326,20 @@ Test(founding, an_empty_node_bootstraps_joins_or_waits) {
     }
 }
 
+Test(founding, a_list_with_two_shards_is_no_reason_to_empty_a_directory) {
+    struct founding founding = {0};
+    char text[FOUNDING_TEXT_SIZE];
+    cr_assert_eq(founding_parse_list(BYTES("a:1,b:2,c:3"), founding.list, &founding.count),
+                 ERROR_NONE);
+    for (uint32_t at = 1; at < 3; at++)
+        founding_note_answer(
+            &founding, at,
+            &(struct founding_answer){.phase = IDENTITY_FOUNDED, .cluster = {(char)at}});
+    cr_expect(founding_describe(&founding, (const char *[]){"", "", ""}, text));
+    cr_expect(strstr(text, "different shards") != NULL && strstr(text, "empty") == NULL, "%s",
+              text);
+}
+
 Test(founding, tells_for_whom_it_waits_and_why) {
     struct founding founding = {.self = 1};
     const char *problems[] = {"unreachable", "", ""};

@@ -43,7 +43,7 @@ def run_while_it_waits(site, waiting, meanwhile, cli="hamok cli"):
     """`waiting` ends with a command that waits for a new node, which the steps in `meanwhile` start."""
     def waits():
         return any("cmd=raft|add" in site.execute(site.machines["a"], f"{cli} -h {name}.example CLIENT LIST")[1]
-                   for name in "ab")
+                   for name in "abc")
 
     site.run(waiting[:-1])
     with ThreadPoolExecutor(1) as other_terminal:

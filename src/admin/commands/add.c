@@ -55,14 +55,15 @@ static size_t find_shard(const char *shard_of) {
         if (names[i] == NULL) continue;
         struct address address = membership_resolve(&add.cluster, names[i]);
         const struct node *node = members_find(view, &address);
-        if (node == NULL && i == 0)
-            fail("give --shard-of a name that hamok status shows", "%s is not a member", shard_of);
         if (node != NULL && first != NULL && node->shard != first->shard)
             fail("name members of one shard. To change its shard, a machine must first be removed",
                  "%s and %s are members of different shards", node->name, first->name);
         if (first == NULL) first = node;
     }
-    if (first != NULL || view->shard_count == 1) return first != NULL ? first->shard : 0;
+    if (first != NULL) return first->shard;
+    if (shard_of != NULL)
+        fail("give --shard-of a name that hamok status shows", "%s is not a member", shard_of);
+    if (view->shard_count == 1) return 0;
     if (add.old_name != NULL)
         fail("give --replace a name that hamok status shows", "%s is not a member", add.old_name);
     misuse(formatted("name any member of its shard, as in: %s. For a new shard, see: hamok help "

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/config/config_edit.h"
+#include "src/admin/core/members.h"
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"
 #include "src/admin/secrets.h"
@@ -174,10 +175,9 @@ static bool has_old_members(const struct view *view, const struct shard *shard, 
 /* With such a file and an empty directory, its shard would not find the others. */
 static bool has_old_meet(const struct view *view, const struct node *node, struct bytes list) {
     for (const struct node *other = view->nodes; other < view->nodes + view->node_count; other++)
-        if (view->shards[other->shard].reporter == NULL ||
-            (other->shard != node->shard && count_listed(list, view_address(other)) > 0))
+        if (other->shard != node->shard && count_listed(list, view_address(other)) > 0)
             return false;
-    return view->shard_count > 1 && !node->is_witness;
+    return view->shard_count > 1 && !node->is_witness && !members_are_incomplete(view);
 }
 
 void setup_find_outdated(const char *setup, struct view *view) {

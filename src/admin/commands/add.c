@@ -7,6 +7,7 @@
 #include "src/admin/machine.h"
 #include "src/admin/node_settings.h"
 #include "src/admin/setup.h"
+#include "src/admin/survey.h"
 #include "src/admin/terminal.h"
 
 enum { DEFAULT_TIMEOUT_SECONDS = 600, REFUSALS_MAX = 5 };
@@ -61,6 +62,7 @@ static size_t find_shard(const char *shard_of) {
         if (first == NULL) first = node;
     }
     if (first != NULL) return first->shard;
+    if (members_are_incomplete(view)) survey_fail(view);
     if (shard_of != NULL)
         fail("give --shard-of a name that hamok status shows", "%s is not a member", shard_of);
     if (view->shard_count == 1) return 0;

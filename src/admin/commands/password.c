@@ -141,6 +141,13 @@ static void change_witnesses(const struct job *job) {
     }
 }
 
+/* -INCOMPLETE means that only a shard that is down lacks the change. */
+static void change(const struct job *job, const struct node *node, const char *const *words) {
+    const char *error = request_try(&job->target, node, words).error;
+    if (error != NULL && (job->absent == NULL || strstr(error, "INCOMPLETE ") != error))
+        fail(request_advice(), "%s %s failed on %s: %s", words[0], words[1], node->name, error);
+}
+
 static void keep_only(const struct job *job) {
     const struct target *target = &job->target;
     const struct view *view = &job->view;
@@ -151,10 +158,10 @@ static void keep_only(const struct job *job) {
         if (node->is_witness) continue;
         /* With ACL SETUSER, the old requirepass would stay in the file. */
         if (job->is_default && (job->facts.is_open || request_has(target, node, "requirepass")))
-            request(target, node, WORDS("CONFIG", "SET", "requirepass", job->password));
+            change(job, node, WORDS("CONFIG", "SET", "requirepass", job->password));
         else
-            request(target, node,
-                    WORDS("ACL", "SETUSER", job->user, "resetpass", formatted("#%s", hash)));
+            change(job, node,
+                   WORDS("ACL", "SETUSER", job->user, "resetpass", formatted("#%s", hash)));
         if (job->is_default && request_has(target, node, "requirepass-file"))
             progress("Warning: put the new password into the requirepass-file of %s.", node->name);
     }

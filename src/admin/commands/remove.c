@@ -3,6 +3,7 @@
 #include "src/admin/core/text.h"
 #include "src/admin/membership.h"
 #include "src/admin/setup.h"
+#include "src/admin/survey.h"
 #include "src/admin/terminal.h"
 
 /* The node whose list of members still has the address after an interrupted removal, or NULL. */
@@ -17,18 +18,15 @@ static const struct node *find_trace(const struct membership *cluster,
     return NULL;
 }
 
-static bool is_last_data_node(const struct view *view, const struct node *node) {
-    struct view group = members_of_shard(view, node->shard);
-    return !members_has_other_data(&group, node);
-}
-
 /* Chooses the shard of the member, or of what an interrupted removal or addition has left. Without
  * a set-up, a run that has ended between CONFIG SET and STORE leaves no trace. */
 static void choose_shard(struct membership *cluster, const struct address *address,
                          const char *name) {
     const struct view *view = &cluster->view;
     const char *setup = cluster->target.setup;
-    const struct node *node = members_find(view, address) ?: find_trace(cluster, address);
+    const struct node *member = members_find(view, address);
+    if (member == NULL && members_are_incomplete(view)) survey_fail(view);
+    const struct node *node = member ?: find_trace(cluster, address);
     if (node == NULL && setup != NULL && address->port == DEFAULT_PORT &&
         setup_read_copy(setup, address->host).size > 0)
         node = setup_find_peer(setup, view, address->host) ?: cluster->group.nodes;
@@ -38,11 +36,10 @@ static void choose_shard(struct membership *cluster, const struct address *addre
                        HAMOK("add", view->shard_count > 1 ? "MEMBER_OF_ITS_SHARD"
                                                           : view_data_node(view)->name)),
              "%s is not a member", name);
-    if (view->shard_count > 1 && view->shards[node->shard].reporter != NULL &&
-        node == members_find(view, address) && is_last_data_node(view, node))
+    membership_choose(cluster, node->shard);
+    if (member != NULL && view->shard_count > 1 && !members_has_other_data(&cluster->group, member))
         fail(formatted("to remove the whole shard, run: %s", HAMOK("shard", "remove", name)),
              "%s is the last data node of its shard", name);
-    membership_choose(cluster, node->shard);
 }
 
 static void check_min_replicas(const struct membership *cluster) {

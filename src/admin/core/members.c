@@ -41,6 +41,12 @@ const struct node *members_find(const struct view *view, const struct address *a
     return found;
 }
 
+bool members_are_incomplete(const struct view *view) {
+    for (size_t i = 0; i < view->shard_count; i++)
+        if (view->shards[i].reporter == NULL) return true;
+    return false;
+}
+
 bool members_works(const struct node *node) {
     return node->is_voter && node->state <= NODE_LAGGING;
 }

@@ -19,6 +19,8 @@ const char *members_resolve(const struct view *view, const char *text,
                             struct address *address) MUST_USE;
 /* The member at the address, or NULL. A learner comes before the voter that it will replace. */
 const struct node *members_find(const struct view *view, const struct address *address);
+/* Whether no node of some shard has answered. The view may then lack some of its members. */
+bool members_are_incomplete(const struct view *view);
 bool members_works(const struct node *node);
 /* Whether the cluster hears nothing from it, or it cannot go on with its data directory. */
 bool members_is_lost(const struct node *node);

@@ -128,9 +128,32 @@ def test_life_of_a_sharded_setup():
     path = pathlib.Path(setup.path, "b.example/hamok.conf")
     path.write_text(path.read_text(encoding="utf-8") + "cluster-meet a.example:6379 b.example:6379\n", encoding="utf-8")
     check("of b.example has no other shard in cluster-meet" in succeed(setup, "status"), "an outdated copy")
-    setup.nodes["e.example"].kill()
-    check("not stored on e.example" in succeed(setup, "add", "b.example"), "a shard that is down is no obstacle")
-    expect(listed(path, "cluster-meet"), list("bce"), "it stays in the list")
+    succeed(setup, "add", "b.example")
+    expect_shards(setup, "e", "bcD")
+
+
+@pytest.mark.isolated
+@pytest.mark.long
+def test_a_shard_is_down():
+    setup = SetUp("--shard", "a.example", "--shard", "b.example,c.example", "--witness", "d.example")
+    await_two_shards(setup)
+    with redis.from_url(printed_url(setup, "REDIS_URL"), single_connection_client=True) as old:
+        succeed(setup, "password", "app")
+        for letter in "bcd":
+            setup.nodes[f"{letter}.example"].kill()
+        await_fact(lambda: "there is no quorum" in setup.run("status").stdout, "the shard is down")
+        for letter in "bd":
+            refuse(setup, "there is no quorum", "remove", f"{letter}.example", "--yes")
+            refuse(setup, "there is no quorum", "add", "e.example", "--replace", f"{letter}.example")
+        check("not stored on" in succeed(setup, "add", "a.example"), "the other shard's members can change")
+        expect(listed(setup.nodes["a.example"].command[1], "cluster-meet"), list("abc"), "the list stays complete")
+        refuse(setup, "will follow only when they catch up", "password", "app", "--finish")
+        check("user=app" not in succeed(setup, "cli", "CLIENT", "LIST"), f"{old} is closed")
+    for letter in "bcd":
+        setup.nodes[f"{letter}.example"].start()
+    setup.await_health("healthy")
+    succeed(setup, "password", "app", "--finish")
+    expect_shards(setup, "a", "bcD")
 
 
 @pytest.mark.isolated

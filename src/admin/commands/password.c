@@ -141,11 +141,11 @@ static void change_witnesses(const struct job *job) {
     }
 }
 
-/* -INCOMPLETE means that only a shard that is down lacks the change. */
+/* -INCOMPLETE means that only a shard that is down lacks the change. request() reports other
+ * errors. */
 static void change(const struct job *job, const struct node *node, const char *const *words) {
-    const char *error = request_try(&job->target, node, words).error;
-    if (error != NULL && (job->absent == NULL || strstr(error, "INCOMPLETE ") != error))
-        fail(request_advice(), "%s %s failed on %s: %s", words[0], words[1], node->name, error);
+    const char *error = job->absent == NULL ? "" : request_try(&job->target, node, words).error;
+    if (error != NULL && strstr(error, "INCOMPLETE ") != error) request(&job->target, node, words);
 }
 
 static void keep_only(const struct job *job) {

@@ -14,6 +14,7 @@
     X(restore) \
     X(add) \
     X(remove) \
+    X(rebalance) \
     X(set) \
     X(password) \
     X(rotate_secret) \

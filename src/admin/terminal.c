@@ -72,8 +72,14 @@ void progress(const char *format, ...) {
     print(stdout, "", text, "\n");
 }
 
+static const char *old_name;
+
+void terminal_use_old_name(const char *name) {
+    old_name = name;
+}
+
 static _Noreturn void end(int status, const char *cause, const char *next) {
-    print(stderr, "hamok: ", cause, "\n");
+    print(stderr, formatted("%s: ", old_name ?: "hamok"), cause, old_name == NULL ? "\n" : ". ");
     print(stderr, "Next: ", next, "\n");
     exit(status);
 }

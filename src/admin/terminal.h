@@ -30,6 +30,9 @@ PRINTF_LIKE(1, 2) void progress(const char *format, ...);
 PRINTF_LIKE(2, 3) _Noreturn void fail(const char *next, const char *format, ...);
 PRINTF_LIKE(2, 3) _Noreturn void misuse(const char *next, const char *format, ...);
 
+/* From now on, they print one line that begins with this name, as the older programs did. */
+void terminal_use_old_name(const char *name);
+
 /* Returns if `has_yes`, or if the user agrees to the question. Otherwise it fails. The reply comes
  * from the terminal, so standard input may be a pipe. */
 void confirm(bool has_yes, const char *question);

@@ -11,6 +11,7 @@
 #include "src/replica/state/task.h"
 #include "storages/core/scripts/scripts.h"
 #include "storages/core/structures/scan_memory.h"
+#include "storages/shards/balancing/balance_plan.h"
 
 void replica_config_defaults(struct replica_config *config) {
     *config = (struct replica_config){
@@ -47,7 +48,7 @@ void replica_config_defaults(struct replica_config *config) {
                    .step_timeout_us = 2 * 1000 * 1000,
                    .job_timeout_us = 60 * 1000 * 1000,
                    .hold_us = 5 * 1000 * 1000,
-                   .sparse_bytes = 1 << 20,
+                   .sparse_bytes = BALANCE_SPARSE_BYTES,
                    .relay_bytes = 64 << 20},
     };
 }

@@ -6,10 +6,10 @@
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/whole_databases.h"
-#include "storages/shards/balancing/balance_requests.h"
 
-static void read_goal(const struct shard_state *state, struct balance_goal *goal) {
-    (void)goal_read(buffer_bytes(&state->catalog.head.goal), goal);
+static void read_goal(const struct storages *storages, struct balance_goal *goal) {
+    (void)goal_read(buffer_bytes(&storages->shards->catalog.head.goal), goal);
+    goal->is_by_slots &= storages->level >= LEVEL_OF_GOAL_OPTIONS;
 }
 
 /* --- on the home ------------------------------------------------------------------------------ */
@@ -24,6 +24,7 @@ static void store_goal(struct storages *storages, struct balance_goal *goal) {
     shard_state_raise_catalog(storages->shards);
     goal->round = head->version;
     if (storages->level < LEVEL_OF_EVICT_OPTION) goal_drop_eviction(goal);
+    goal->is_by_slots &= storages->level >= LEVEL_OF_GOAL_OPTIONS;
     head->goal.size = 0;
     goal_write(goal, &head->goal);
     storages_mix_digest(storages, hash_bytes(buffer_bytes(&head->goal), 0));
@@ -48,7 +49,7 @@ void balance_apply_goal(const struct shard_apply *apply, struct wire *wire) {
     wire_require(wire, goal_read(wire_sized(wire), &next));
     wire_require(wire, apply->storages->level >= LEVEL_OF_BALANCING);
     if (!wire_is_complete(wire) || !may_change_goal(state)) return;
-    read_goal(state, &present);
+    read_goal(apply->storages, &present);
     if (catalog_version_compare(present.round, next.round) != 0) return;
     if (shard_id_equal(&drained, &(struct shard_id){0}) || forget(state, &drained))
         store_goal(apply->storages, &next);
@@ -67,13 +68,9 @@ static bool balance_has_evict_option(const struct storages *storages) {
     return storages->level >= LEVEL_OF_EVICT_OPTION;
 }
 
-bool balance_is_command(const struct bytes *args, uint32_t count) {
-    bool has_option = count == 5 && bytes_equal_ignoring_case(args[4], BYTES("evict"));
-    if ((count == 4 || has_option) && bytes_equal_ignoring_case(args[2], BYTES("drain")))
-        return args[3].size > 0 && args[3].size % sizeof(struct shard_id) == 0 &&
-               args[3].size <= SHARD_RECORDS_MAX * sizeof(struct shard_id);
-    return (count == 3 || (count == 4 && bytes_equal_ignoring_case(args[3], BYTES("cancel")))) &&
-           bytes_equal_ignoring_case(args[2], BYTES("rebalance"));
+uint32_t balance_command_level(const struct bytes *args, uint32_t count) {
+    struct balance_request request;
+    return balance_request_parse(args, count, &request) ? request.level : 0;
 }
 
 /* A shard that the home has not heard of yet must not be taken for one that is drained. */
@@ -86,57 +83,52 @@ static bool knows_all(const struct shard_state *state, struct bytes ids) {
     return true;
 }
 
-static const char *refusal_of(const struct command_call *call) {
+static const char *refusal_of(const struct command_call *call, struct bytes drained,
+                              bool is_trial) {
     const struct shard_state *state = call->storages->shards;
     if (call->in_group) return "ERR this command is not allowed in a transaction";
     if (state == NULL) return REPLY_NO_OTHER_SHARD;
     if (!shard_state_is_listed(state, SHARD_SELF)) return "ERR this shard has been forgotten";
-    if (!may_change_goal(state))
+    if (is_trial ? !shard_state_shares_catalog(state) : !may_change_goal(state))
         return "ERR the shards do not share their users, functions and settings: upgrade all of "
                "them to 0.19, and run CLUSTER UNIFY";
-    if (command_option(call, 2, "drain") && !knows_all(state, call->args[3]))
+    if (!knows_all(state, drained))
         return "TRYAGAIN the shard that owns slot 0 has not heard of that shard yet";
     return NULL;
 }
 
-static bool change_goal(const struct command_call *call, struct balance_goal *goal,
-                        char reason[static SHARD_REASON_SIZE]) {
-    struct balance_cluster cluster;
-    balance_cluster_read(call->storages->shards, &cluster);
-    cluster.is_home_pinned = whole_databases_pin_slot(call->storages);
-    if (command_option(call, 2, "drain"))
-        return balance_request_drain(goal, &cluster, call->args[3],
-                                     call->count == 5 || !balance_has_evict_option(call->storages),
-                                     reason);
-    if (call->count == 4 && goal_is_open(goal)) balance_count_evictions(goal, &cluster);
-    return call->count == 3 ? balance_request_rebalance(goal, &cluster, reason)
-                            : balance_request_cancel(goal, reason);
-}
-
-static void run_command(struct command_call *call) {
-    const char *refusal = refusal_of(call);
+bool balance_try(const struct command_call *call, struct balance_request request, bool is_trial,
+                 struct balance_goal *goal, struct balance_cluster *cluster) {
+    const char *refusal = refusal_of(call, request.drained, is_trial);
     if (refusal != NULL) {
         reply_error(call->reply, refusal);
-        return;
+        return false;
     }
-    struct balance_goal goal;
     char reason[SHARD_REASON_SIZE];
-    read_goal(call->storages->shards, &goal);
-    uint64_t number = goal.number;
-    if (!change_goal(call, &goal, reason)) {
-        reply_error_format(call->reply, "ERR %s", reason);
-        return;
-    }
-    if (goal.number != number || !goal_is_open(&goal)) store_goal(call->storages, &goal);
-    reply_ok(call->reply);
+    read_goal(call->storages, goal);
+    balance_cluster_read(call->storages->shards, cluster);
+    cluster->is_home_pinned = whole_databases_pin_slot(call->storages);
+    request.may_evict |= request.drained.size > 0 && !balance_has_evict_option(call->storages);
+    if (balance_request_apply(&request, goal, cluster, reason)) return true;
+    reply_error_format(call->reply, "ERR %s", reason);
+    return false;
 }
 
 bool balance_run_command(struct command_call *call) {
-    bool is_command =
-        command_has_level(call, call->count == 5 ? LEVEL_OF_EVICT_OPTION : LEVEL_OF_BALANCING) &&
-        balance_is_command(call->args, call->count);
-    if (is_command) run_command(call);
-    return is_command;
+    struct balance_request request;
+    struct balance_goal present, goal;
+    struct balance_cluster cluster;
+    if (!balance_request_parse(call->args, call->count, &request) ||
+        !command_has_level(call, request.level))
+        return false;
+    if (!balance_try(call, request, false, &goal, &cluster)) return true;
+    read_goal(call->storages, &present);
+    if (goal.number != present.number || !goal_is_open(&goal)) store_goal(call->storages, &goal);
+    if (request.returns_number)
+        reply_integer(call->reply, (int64_t)goal.number);
+    else
+        reply_ok(call->reply);
+    return true;
 }
 
 /* --- on the source of an order ---------------------------------------------------------------- */
@@ -180,7 +172,7 @@ void balance_apply_order(const struct shard_apply *apply, struct wire *wire) {
     bool owns_all = examine_ranges(state, wire, &epoch);
     wire_require(wire, storages->level >= LEVEL_OF_BALANCING && catalog_version_is_set(round));
     struct balance_goal goal;
-    read_goal(state, &goal);
+    read_goal(storages, &goal);
     const struct shard_record *target = target_of(storages, &goal);
     if (!wire_is_complete(wire) || !owns_all || target == NULL ||
         catalog_version_compare(round, goal.round) != 0)
@@ -191,8 +183,9 @@ void balance_apply_order(const struct shard_apply *apply, struct wire *wire) {
     struct shard_member node;
     state->order.job = job->number;
     job->target = target->id;
-    /* The budget of a rebalance already fits the target's free memory. */
-    bool spares_keys = goal.spares_keys && goal.members[goal.order.source].is_draining;
+    /* The budget of a rebalance by bytes already fits the target's free memory. */
+    bool spares_keys =
+        goal.spares_keys && (goal.is_by_slots || goal.members[goal.order.source].is_draining);
     job->may_evict = storages->level >= LEVEL_OF_EVICT_OPTION && !spares_keys;
     if (shard_members_first(buffer_bytes(&target->members), &node))
         memcpy(job->target_node, node.uuid, sizeof(job->target_node));

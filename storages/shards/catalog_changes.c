@@ -7,9 +7,11 @@
 #include "storages/core/old_logs/first_levels.h"
 #include "storages/generic/edit_command.h"
 #include "storages/generic/settings_commands.h"
+#include "storages/shards/balance_entries.h"
 #include "storages/shards/catalog_content.h"
 #include "storages/shards/catalog_copies.h"
 #include "storages/shards/catalog_repeats.h"
+#include "storages/shards/shard_commands.h"
 
 enum { BIRTHS_BYTES_MAX = 32 << 10 }; /* Changing it needs a feature level. */
 
@@ -117,7 +119,9 @@ static bool read_command(struct wire *wire, struct command_call *call, struct bu
     return wire_is_complete(wire) && command != NULL && command->changes_catalog != NULL &&
            level_has_command(storages_level(call->storages), command) &&
            command_arity_fits(command, call->count) &&
-           command->changes_catalog(call->args, call->count);
+           command->changes_catalog(call->args, call->count) &&
+           (id != COMMAND_ID_RAFT_SHARDS ||
+            balance_command_level(call->args, call->count) <= storages_level(call->storages));
 }
 
 struct receipt_limit {

@@ -316,7 +316,7 @@ static bool carry_out(struct command_call *call) {
 
 /* The actions that run in the log of the catalog's home, wherever they are sent. */
 static bool shards_change_catalog(const struct bytes *args, uint32_t count) {
-    if (balance_is_command(args, count)) return true;
+    if (balance_command_level(args, count) > 0) return true;
     return count == 4 && bytes_equal_ignoring_case(args[2], BYTES("unify"));
 }
 

@@ -98,20 +98,56 @@ static void show_goal(struct command_call *call) {
     if (require_shards(call)) balance_reply_status(storages_shards(call->storages), call->reply);
 }
 
+/* The shard with slot 0 runs the command, and could not even refuse words that it does not know. */
+static bool require_level(struct command_call *call, uint32_t level) {
+    struct balance_cluster cluster;
+    char reason[SHARD_REASON_SIZE] = "this shard has a node that is older than 0.25: upgrade it";
+    balance_cluster_read(storages_shards(call->storages), &cluster);
+    if (level < LEVEL_OF_GOAL_OPTIONS ||
+        (command_has_level(call, level) && !balance_lacks_options(&cluster, reason)))
+        return true;
+    reply_error_format(call->reply, "ERR %s", reason);
+    return false;
+}
+
+/* Completes the substitute with the call's options, which begin at `at`. */
+static void request_goal(struct command_call *call, struct log_arguments *arguments, uint32_t at) {
+    bool is_dry = at < call->count && command_option(call, call->count - 1, "dryrun");
+    for (; at < call->count - is_dry; at++)
+        log_arguments_add(arguments, call->args[at]);
+    log_arguments_end(arguments);
+    struct balance_request request;
+    if (!balance_request_parse(arguments->args, arguments->count, &request) ||
+        (is_dry && request.cancels))
+        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+    else if (!require_level(call, request.level))
+        return;
+    else if (is_dry)
+        balance_reply_plan(call, &request);
+    else
+        substitute(call, arguments);
+}
+
 static void rebalance(struct command_call *call) {
-    if (!require_shards(call)) return;
-    struct log_arguments *arguments = begin_substitute(call, "REBALANCE");
-    if (call->count == 3) log_arguments_add(arguments, BYTES("CANCEL"));
-    substitute(call, arguments);
+    if (require_shards(call)) request_goal(call, begin_substitute(call, "REBALANCE"), 2);
 }
 
 void cluster_run_rebalance(struct command_call *call) {
     if (call->count == 3 && command_option(call, 2, "status"))
         catch_up_then(call, show_goal);
-    else if (call->count == 2 || (call->count == 3 && command_option(call, 2, "cancel")))
+    else if (call->count <= 6)
         change_shards(call, "REBALANCE", rebalance);
     else
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
+}
+
+/* The first argument is an id in any case. */
+static uint32_t end_of_ids(const struct command_call *call) {
+    static const char *const options[] = {"dryrun", "withgoal", "evict"};
+    uint32_t end = call->count;
+    for (size_t i = 0; i < COUNT_OF(options); i++)
+        end -= end > 3 && command_option(call, end - 1, options[i]);
+    return end;
 }
 
 static void drain(struct command_call *call) {
@@ -120,7 +156,7 @@ static void drain(struct command_call *call) {
     bool is_named[SHARD_RECORDS_MAX] = {false};
     struct shard own;
     shard_view_read_own(call_client(call), &own);
-    for (uint32_t at = 2; at < call->count - ends_with_evict(call); at++) {
+    for (uint32_t at = 2; at < end_of_ids(call); at++) {
         uint8_t index = shard_find_record(state, &own, call->args[at]);
         if (index == SHARD_NOBODY) {
             shards_reply_unknown_node(call->args[at], call->reply);
@@ -134,12 +170,11 @@ static void drain(struct command_call *call) {
         if (is_named[i]) ids[count++] = state->records[i].id;
     struct log_arguments *arguments = begin_substitute(call, "DRAIN");
     log_arguments_add(arguments, bytes_of(ids, count * sizeof(*ids)));
-    if (ends_with_evict(call)) log_arguments_add(arguments, BYTES("EVICT"));
-    substitute(call, arguments);
+    request_goal(call, arguments, end_of_ids(call));
 }
 
 void cluster_run_drain(struct command_call *call) {
-    if (call->count - 2 - ends_with_evict(call) > SHARDS_MAX)
+    if (end_of_ids(call) - 2 > SHARDS_MAX)
         reply_error_format(call->reply, "ERR CLUSTER DRAIN takes at most %d ids", SHARDS_MAX);
     else
         change_shards(call, "DRAIN", drain);

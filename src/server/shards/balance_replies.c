@@ -2,6 +2,7 @@
 #include "src/server/shards/balance_replies.h"
 
 #include "src/server/shards/reply_fields.h"
+#include "storages/shards/balancing/balance_plan.h"
 #include "storages/shards/balancing/balance_view.h"
 
 void balance_print_info(const struct shard_state *state, struct buffer *text) {
@@ -46,22 +47,28 @@ static void reply_progress(const struct balance_view *view, struct reply *reply)
     reply_number_field(reply, "evicted_keys", goal->evicted_keys);
 }
 
-static void reply_shards(const struct balance_cluster *cluster, struct reply *reply) {
+/* `shares` may be NULL. It has the indexes of the goal's members. */
+static void reply_shards(const struct balance_goal *goal, const struct balance_cluster *cluster,
+                         const uint64_t *shares, struct reply *reply) {
     reply_bulk_text(reply, "shards");
     reply_array(reply, cluster->count);
     for (uint32_t i = 0; i < cluster->count; i++) {
         const struct balance_shard *shard = &cluster->shards[i];
-        reply_map(reply, 4);
+        reply_map(reply, shares == NULL ? 4 : 5);
         reply_text_field(reply, "id", shard_name_of(&shard->id).text);
         reply_number_field(reply, "slots", shard->slots);
         reply_number_field(reply, "keys", shard->status->figures.data.keys);
         reply_number_field(reply, "bytes", shard->status->figures.data.bytes);
+        if (shares != NULL)
+            reply_number_field(reply, "share",
+                               shares[goal_find_member(goal, &shard->id) - goal->members]);
     }
 }
 
+static const char *const measures[] = {
+    [MEASURE_UNDECIDED] = "", [MEASURE_BYTES] = "bytes", [MEASURE_SLOTS] = "slots"};
+
 void balance_reply_status(const struct shard_state *state, struct reply *reply) {
-    static const char *const measures[] = {
-        [MEASURE_UNDECIDED] = "", [MEASURE_BYTES] = "bytes", [MEASURE_SLOTS] = "slots"};
     struct balance_view view;
     balance_view_read(state, &view);
     const struct balance_goal *goal = &view.goal;
@@ -75,5 +82,31 @@ void balance_reply_status(const struct shard_state *state, struct reply *reply) 
     reply_member(goal, "source", goal->order.source, reply);
     reply_member(goal, "target", goal->order.target, reply);
     reply_progress(&view, reply);
-    reply_shards(&view.cluster, reply);
+    reply_shards(goal, &view.cluster, NULL, reply);
+}
+
+void balance_reply_plan(const struct command_call *call, const struct balance_request *request) {
+    struct balance_goal goal;
+    struct balance_cluster cluster;
+    struct shard_status statuses[SHARDS_MAX];
+    if (!balance_try(call, *request, true, &goal, &cluster)) return;
+    for (uint32_t i = 0; i < cluster.count; i++) {
+        struct balance_shard *shard = &cluster.shards[i];
+        if (!shard->status->is_known && !shard->is_unreachable) {
+            reply_error(call->reply, "TRYAGAIN a shard has not reported its size yet");
+            return;
+        }
+        statuses[i] = *shard->status;
+        statuses[i].figures.data.slots = (uint16_t)shard->slots; /* The map is newer. */
+        shard->status = &statuses[i];
+    }
+    char reason[SHARD_REASON_SIZE] = "";
+    uint64_t shares[SHARDS_MAX] = {};
+    cluster.sparse_bytes = BALANCE_SPARSE_BYTES;
+    (void)balance_is_obstructed(&goal, &cluster, reason);
+    balance_forecast(&goal, &cluster, shares);
+    reply_map(call->reply, 3);
+    reply_text_field(call->reply, "reason", reason);
+    reply_text_field(call->reply, "measure", measures[goal.measure]);
+    reply_shards(&goal, &cluster, shares, call->reply);
 }

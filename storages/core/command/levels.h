@@ -113,6 +113,7 @@ enum storages_level {
     LEVEL_OF_LASTING_RELAY = 25,   /* messages for other shards survive a change of leader */
     LEVEL_OF_TRUE_FIGURES = 25,    /* INFO and OBJECT IDLETIME return no constants in scripts */
     LEVEL_OF_TABLE_STAMPS = 25,    /* a scan notices that its table was replaced */
+    LEVEL_OF_GOAL_OPTIONS = 25,    /* CLUSTER REBALANCE SLOTS, and WITHGOAL */
     LEVEL_OF_FIXED_NUMBERS = 25,   /* a function cannot assign to a number of its library */
     LEVEL_OF_FENCES = 25,          /* min-replicas-to-write; scripts tell RESTRICT_PROMOTED apart */
     LEVEL_OF_BOUNDED_VSIM = 25,    /* VSIM indexes lists, has a time limit, and a bounded reply */

@@ -67,6 +67,15 @@ bool balance_is_unsupported(const struct balance_cluster *cluster,
     return false;
 }
 
+bool balance_lacks_options(const struct balance_cluster *cluster,
+                           char reason[static SHARD_REASON_SIZE]) {
+    const struct balance_shard *end = cluster->shards + cluster->count;
+    for (const struct balance_shard *shard = cluster->shards; shard < end; shard++)
+        if (shard->status->is_known && shard->status->level < LEVEL_OF_GOAL_OPTIONS)
+            return blame(reason, shard, "has a node that is older than 0.25: upgrade it");
+    return false;
+}
+
 bool balance_drains_pinned(const struct balance_goal *goal, const struct balance_cluster *cluster,
                            char reason[static SHARD_REASON_SIZE]) {
     for (uint32_t i = 0; cluster->is_home_pinned && i < cluster->count; i++) {
@@ -95,6 +104,7 @@ bool balance_is_obstructed(const struct balance_goal *goal, const struct balance
             return blame(reason, shard,
                          "is unreachable: start its nodes, or remove it with CLUSTER FORGET");
     if (balance_is_unsupported(cluster, reason)) return true;
+    if (goal->is_by_slots && balance_lacks_options(cluster, reason)) return true;
     for (const struct balance_shard *shard = cluster->shards; shard < end; shard++)
         if (shard->status->figures.condition.is_disk_full)
             return blame(reason, shard, "has a full disk: free space there");

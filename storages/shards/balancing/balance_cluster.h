@@ -36,10 +36,13 @@ void balance_cluster_read(const struct shard_state *state, struct balance_cluste
 const struct balance_shard *balance_find_shard(const struct balance_cluster *cluster,
                                                const struct shard_id *id);
 
-/* These three return whether there is such an obstacle, and then write it as a printable phrase. */
+/* These four return whether there is such an obstacle, and then write it as a printable phrase. */
 /* A shard that cannot take part in any goal. */
 bool balance_is_unsupported(const struct balance_cluster *cluster,
                             char reason[static SHARD_REASON_SIZE]);
+/* A shard below LEVEL_OF_GOAL_OPTIONS. */
+bool balance_lacks_options(const struct balance_cluster *cluster,
+                           char reason[static SHARD_REASON_SIZE]);
 /* A shard that the goal drains, but that has to keep slot 0. */
 bool balance_drains_pinned(const struct balance_goal *goal, const struct balance_cluster *cluster,
                            char reason[static SHARD_REASON_SIZE]);

@@ -1,5 +1,6 @@
 /* balance_goal.c: see balance_goal.h. The fields are written in the order of the structs, except
- * that those about eviction come last, if any is set. Bytes that follow are for later versions. */
+ * that those about eviction and then `is_by_slots` come last, if they are needed. Bytes that follow
+ * are for later versions. */
 #include "storages/shards/balancing/balance_goal.h"
 
 #include <stdarg.h>
@@ -8,7 +9,7 @@
 #include "base/sha1.h"
 
 static void put_eviction(const struct balance_goal *goal, struct buffer *out) {
-    bool is_set = goal->spares_keys || goal->evicted_keys > 0;
+    bool is_set = goal->is_by_slots || goal->spares_keys || goal->evicted_keys > 0;
     for (uint32_t i = 0; i < goal->member_count; i++)
         is_set |= goal->members[i].is_counted;
     if (!is_set) return;
@@ -46,6 +47,7 @@ void goal_write(const struct balance_goal *goal, struct buffer *out) {
         wire_put_u8(out, member->is_full);
     }
     put_eviction(goal, out);
+    if (goal->is_by_slots) wire_put_u8(out, true);
 }
 
 static void take_order(struct wire *wire, struct goal_order *order) {
@@ -99,6 +101,7 @@ bool goal_read(struct bytes bytes, struct balance_goal *goal) {
     wire_take_printable(&wire, goal->reason, sizeof(goal->reason));
     take_members(&wire, goal);
     if (wire.rest.size > 0) take_eviction(&wire, goal);
+    if (wire.rest.size > 0) goal->is_by_slots = wire_u8(&wire) != 0;
     const struct goal_order *order = &goal->order;
     wire_require(&wire, goal->state <= GOAL_CANCELLED && goal->measure <= MEASURE_SLOTS);
     if (goal->state == GOAL_MOVING)
@@ -137,6 +140,7 @@ void goal_renew(struct balance_goal *goal) {
                                 .state = GOAL_MEASURING,
                                 .rebalances = was_open && goal->rebalances,
                                 .spares_keys = was_open && goal->spares_keys,
+                                .is_by_slots = was_open && goal->is_by_slots,
                                 .evicted_keys = was_open ? goal->evicted_keys : 0,
                                 .member_count = goal->member_count};
     for (uint32_t i = 0; i < goal->member_count; i++)

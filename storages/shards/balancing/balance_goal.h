@@ -45,8 +45,9 @@ struct balance_goal {
     uint64_t jobs, moved_slots, moved_bytes; /* of the jobs that have ended */
     struct goal_order order;                 /* zeroed unless the state is GOAL_MOVING */
     char reason[SHARD_REASON_SIZE];          /* why it has not ended as GOAL_DONE; printable */
-    bool spares_keys;      /* a drain without EVICT. Like the counts of evicted keys:
+    bool spares_keys;      /* DRAIN or SLOTS without EVICT. Like the counts of evicted keys:
                               LEVEL_OF_EVICT_OPTION */
+    bool is_by_slots;      /* whatever the amount of data; LEVEL_OF_GOAL_OPTIONS */
     uint64_t evicted_keys; /* by the shards that stay, while it was open */
     uint32_t member_count;
     struct goal_member members[SHARDS_MAX];

@@ -113,6 +113,12 @@ static bool stays(const struct survey *survey, uint32_t member) {
     return !survey->goal->members[member].is_draining;
 }
 
+/* The order in which members get a spare slot, and win a tie. Slots move from the top, so this one
+ * gives new shards the ascending ranges that Redis Cluster's tools would give them. */
+static uint32_t member_at(const struct survey *survey, uint32_t place) {
+    return survey->goal->is_by_slots ? survey->goal->member_count - 1 - place : place;
+}
+
 /* No shard can be lighter than the largest slot, wherever that is. */
 static struct standing standing_of(const struct balance_goal *goal, uint32_t index,
                                    const struct shard_figures *figures, uint64_t percent) {
@@ -151,8 +157,8 @@ static void divide(struct survey *survey) {
     }
     uint64_t rest = survey->total - sum_at(survey, level);
     for (uint32_t i = 0; i < survey->goal->member_count; i++) {
-        struct standing *standing = &survey->at[i];
-        if (!stays(survey, i)) continue;
+        struct standing *standing = &survey->at[member_at(survey, i)];
+        if (!stays(survey, member_at(survey, i))) continue;
         standing->share = share_at(standing, level + (rest > 0));
         rest -= standing->share - share_at(standing, level);
     }
@@ -200,7 +206,8 @@ enum extreme { EMPTIEST, FULLEST };
 
 static uint32_t find(const struct survey *survey, enum extreme extreme, member_filter *qualifies) {
     uint32_t found = NO_MEMBER;
-    for (uint32_t i = 0; i < survey->goal->member_count; i++) {
+    for (uint32_t place = 0; place < survey->goal->member_count; place++) {
+        uint32_t i = member_at(survey, place);
         if (!qualifies(survey, i)) continue;
         if (found == NO_MEMBER ||
             (extreme == FULLEST ? survey->at[i].load > survey->at[found].load
@@ -265,13 +272,19 @@ static bool are_close(const struct balance_goal *goal, uint64_t high, uint64_t l
     return excess_over(high, low) * 100 * part <= high * BALANCE_SPREAD_PERCENT;
 }
 
+static bool is_reached(const struct survey *survey) {
+    return !survey->goal->rebalances ||
+           are_close(survey->goal, survey->at[find(survey, FULLEST, stays)].load,
+                     survey->at[find(survey, EMPTIEST, stays)].load, 1);
+}
+
 static void plan_rebalance(struct balance_goal *goal, const struct balance_cluster *cluster,
                            const struct survey *survey) {
     const struct standing *at = survey->at;
     uint32_t fullest = find(survey, FULLEST, stays), emptiest = find(survey, EMPTIEST, stays);
     uint32_t source = find(survey, FULLEST, has_too_much);
     uint32_t target = find(survey, EMPTIEST, wants_more);
-    if (!goal->rebalances || are_close(goal, at[fullest].load, at[emptiest].load, 1)) {
+    if (is_reached(survey)) {
         goal_end(goal, GOAL_DONE, "%s", "");
     } else if (source != NO_MEMBER && target != NO_MEMBER &&
                !are_close(goal, at[source].load, at[target].load, 2)) {
@@ -331,7 +344,7 @@ static void choose_measure(struct balance_goal *goal, const struct balance_clust
     bool is_sparse = movable_bytes / staying < larger(cluster->sparse_bytes, 1);
     if (goal->measure == MEASURE_BYTES && is_sparse) goal_renew(goal);
     if (goal->measure != MEASURE_UNDECIDED) return;
-    goal->measure = is_sparse ? MEASURE_SLOTS : MEASURE_BYTES;
+    goal->measure = is_sparse || goal->is_by_slots ? MEASURE_SLOTS : MEASURE_BYTES;
     goal->epoch = cluster->highest_epoch + 1;
 }
 
@@ -357,6 +370,17 @@ static bool end_measuring(struct balance_goal *goal, const struct balance_cluste
     else
         plan_rebalance(goal, cluster, &survey);
     return true;
+}
+
+void balance_forecast(struct balance_goal *goal, const struct balance_cluster *cluster,
+                      uint64_t shares[static SHARDS_MAX]) {
+    struct survey survey;
+    if (goal_count_draining(goal) == goal->member_count) return;
+    choose_measure(goal, cluster);
+    make_survey(goal, cluster, &survey);
+    bool moves = goal_count_draining(goal) > 0 || !is_reached(&survey);
+    for (uint32_t i = 0; i < goal->member_count; i++)
+        shares[i] = moves ? survey.at[i].share : survey.at[i].load;
 }
 
 /* --- a round of moving ------------------------------------------------------------------------ */

@@ -153,22 +153,24 @@ static bool keep_if(bool is_accepted, const struct balance_goal *goal) {
     return true;
 }
 
-static bool rebalance(void) {
+static bool ask(struct balance_request request) {
     struct balance_goal goal = model.goal;
     measure();
-    return keep_if(balance_request_rebalance(&goal, &model.cluster, model.reason), &goal);
+    return keep_if(balance_request_apply(&request, &goal, &model.cluster, model.reason), &goal);
+}
+
+static bool rebalance(void) {
+    return ask((struct balance_request){});
 }
 
 /* Bit i stands for shard i. */
 static bool drain(uint64_t shards) {
-    struct balance_goal goal = model.goal;
     struct shard_id ids[SHARDS_MAX];
     uint32_t count = 0;
     for (uint32_t i = 0; i < SHARDS_MAX; i++)
         if (shards >> i & 1) ids[count++] = id_of(i);
-    measure();
     struct bytes named = bytes_of(ids, count * sizeof(*ids));
-    return keep_if(balance_request_drain(&goal, &model.cluster, named, true, model.reason), &goal);
+    return ask((struct balance_request){.drained = named, .may_evict = true});
 }
 
 struct outcome {
@@ -333,14 +335,52 @@ Test(balance_plan, refuses_the_last_shard_and_older_ones) {
     cr_expect_eq(run(), GOAL_MEASURING);
 }
 
+Test(balance_plan, slots_as_a_goal_ignore_the_data_and_give_ascending_ranges) {
+    begin(3, 1, 10 * KB);
+    model.bytes[5000] = (uint64_t)50 * MB;
+    cr_assert(rebalance() && ask((struct balance_request){.is_by_slots = true}));
+    uint64_t number = model.goal.number;
+    cr_assert(ask((struct balance_request){.is_by_slots = true}));
+    cr_expect(model.goal.number == number && model.goal.spares_keys);
+    cr_assert(ask((struct balance_request){.is_by_slots = true, .may_evict = true}));
+    cr_expect(model.goal.number == number + 1 && !model.goal.spares_keys);
+    model.statuses[1].level = LEVEL_FLOOR;
+    cr_expect(run() == GOAL_MEASURING && model.goal.jobs == 0, "an old shard would evict keys");
+    model.statuses[1].level = LEVEL_NEWEST;
+    cr_expect(run() == GOAL_DONE && model.goal.jobs == 2);
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+        cr_assert_eq(model.owners[slot], (slot >= 5461) + (slot >= 10922), "%u", slot);
+    cr_assert(rebalance());
+    cr_expect(run() == GOAL_DONE && model.goal.measure == MEASURE_BYTES && model.goal.jobs > 0);
+}
+
+Test(balance_plan, the_forecast_is_what_the_goal_reaches) {
+    uint64_t shares[SHARDS_MAX] = {};
+    begin(3, 1, 10 * KB);
+    for (int stage = 0; stage < 3; stage++) {
+        cr_assert(stage < 2 ? rebalance() : drain(4));
+        struct balance_goal goal = model.goal;
+        balance_forecast(&goal, &model.cluster, shares);
+        cr_assert_eq(run(), GOAL_DONE);
+        for (uint32_t i = 0; i < model.count; i++)
+            cr_expect(llabs((long long)(shares[i] - data_of(i)->bytes)) <=
+                          (stage == 1 ? 0 : 2 * MB),
+                      "stage %d, shard %u: %lu", stage, i, shares[i]);
+    }
+    cr_assert(drain(2));
+    model.goal.members[0].is_draining = true; /* as after the loss of the shard that would stay */
+    balance_forecast(&model.goal, &model.cluster, shares);
+    cr_expect_eq(model.goal.measure, MEASURE_UNDECIDED);
+}
+
 Test(balance_plan, a_repeated_command_keeps_the_goal) {
     begin(3, 2, KB);
     cr_assert(drain(1) && rebalance());
     uint64_t number = model.goal.number;
     cr_assert(drain(1) && rebalance());
     cr_expect(model.goal.number == number && goal_count_draining(&model.goal) == 1);
-    cr_assert(balance_request_cancel(&model.goal, model.reason));
-    cr_expect_not(balance_request_cancel(&model.goal, model.reason));
+    cr_assert(ask((struct balance_request){.cancels = true}));
+    cr_expect_not(ask((struct balance_request){.cancels = true}));
     cr_assert(rebalance());
     cr_expect(model.goal.number == number + 1 && goal_count_draining(&model.goal) == 0);
 }

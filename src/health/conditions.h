@@ -120,6 +120,10 @@ CONDITION(SAVE_STOPS_WRITES, "save-stops-writes", SERVING, NO_WRITES, CRITICAL, 
     "the last save of {node} has failed", "read its server log, remove the cause, and run BGSAVE")
 CONDITION(RESTORE_PAUSED, "restore-starting", SERVING, NO_WRITES, WARNING, "operate/backup-and-restore.md",
     "a restore is about to replace the data", "wait until hamok restore has ended")
+CONDITION(RESTORE_HELD, "restore-held", SERVING, NO_WRITES, CRITICAL, "operate/backup-and-restore.md",
+    "an unfinished restore has paused writes, and other shards may have deleted their data",
+    "for the earlier data, name the safety backup in the directory hamok-restore",
+    .purpose = "To finish it", .command = "hamok restore FILE")
 CONDITION(RESTORE_LOADING, "restore-loading", SERVING, STOPPED, STARTING, "operate/backup-and-restore.md",
     "a restore is loading its file", "wait until hamok restore has ended")
 CONDITION(RESTORE_UNFINISHED, "restore-unfinished", SERVING, STOPPED, CRITICAL, "operate/backup-and-restore.md",

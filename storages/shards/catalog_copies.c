@@ -2,6 +2,7 @@
 #include "storages/shards/catalog_copies.h"
 
 #include "storages/core/acl/users.h"
+#include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/shards/catalog_content.h"
 #include "storages/shards/catalog_invitations.h"
@@ -85,9 +86,12 @@ void catalog_run_copy(const struct command_call *call, struct bytes argument) {
         state->records[sender].standing == STANDING_LOST)
         return;
     struct catalog_version previous = state->catalog.head.version;
+    /* A restore refuses only the writes of clients. */
+    call->storages->runs_source = call->storages->restore.phase != RESTORE_NONE;
     adopt_if_newer(call, wire.rest, &hash);
     if (catalog_version_compare(state->catalog.head.version, previous) > 0)
         cluster_flush_follow(call, previous);
+    call->storages->runs_source = false;
 }
 
 /* --- the first version ------------------------------------------------------------------------ */

@@ -118,12 +118,14 @@ static void flush_shard(const struct command_call *call, uint16_t id) {
         state->records[i].import.is_flushed = false;
 }
 
-/* A shard that was apart has no part in earlier flushes. A lost one keeps its keys for a rescue. */
+/* A shard that was apart has no part in earlier flushes. A lost one keeps its keys for a rescue.
+ * A restore deletes nothing before all shards have the home's last flush. */
 void cluster_flush_follow(const struct command_call *call, struct catalog_version previous) {
     const struct shard_state *state = call->storages->shards;
     if (command_has_level(call, LEVEL_OF_CLUSTER_FLUSH) && catalog_version_is_set(previous) &&
         catalog_version_compare(last_flush(&state->catalog.head), previous) > 0 &&
-        state->records[SHARD_SELF].standing != STANDING_LOST)
+        state->records[SHARD_SELF].standing != STANDING_LOST &&
+        !storages_loads_file(call->storages))
         flush_shard(call, COMMAND_ID_FLUSHDB);
 }
 
@@ -156,7 +158,7 @@ static const char *refusal_of(const struct command_call *call) {
         call->count == 2 && (command_option(call, 1, "sync") || command_option(call, 1, "async"));
     if (call->count > 1 && !has_mode) return REPLY_SYNTAX_ERROR;
     if (!shard_state_is_home(state)) return "TRYAGAIN slot 0 is being migrated: not executed";
-    const char *obstacle = NULL;
+    const char *obstacle = storages_read_only_error(call->storages);
     for (uint32_t i = 0; i < state->record_count && obstacle == NULL; i++)
         if (is_other_member(state, i)) obstacle = obstacle_in(state, i);
     return obstacle;

@@ -49,6 +49,9 @@ static void hold(struct storages *storages, const struct cut_entry *entry) {
     int64_t until_ms = now_ms > INT64_MAX - entry->hold_ms ? INT64_MAX : now_ms + entry->hold_ms;
     struct cut_hold begun = {
         .id = entry->id, .has_files = entry->has_files, .began_ms = now_ms, .until_ms = until_ms};
+    /* Another shard may mark its old data, and this one its new data. */
+    begun.is_spoiled =
+        storages->settings.cluster_enabled != 0 && restore_has_deleted(&storages->restore);
     cut_hold_begin(storages->cuts, &storages->pause, &begun);
 }
 

@@ -203,6 +203,8 @@ static void start_job(struct command_call *call, uint32_t at, uint8_t mark,
 static bool migrate(struct command_call *call) {
     const struct shard_state *state = call->storages->shards;
     uint32_t count = (call->count - 3) / 2;
+    if (state != NULL && call->storages->restore.phase != RESTORE_NONE)
+        return refuse(call, "ERR no slot can move until hamok restore FILE has finished");
     if (state != NULL && count > shards_room_for_jobs(state)) {
         reply_error_format(call->reply, "ERR a shard can have at most %d open migrations",
                            SHARD_JOBS_MAX);

@@ -20,6 +20,7 @@
 const char *shards_obstacle(const struct storages *storages) {
     if (storages->level < LEVEL_OF_SHARDS) return "has a node that is older than 0.12";
     if (storages->settings.cluster_enabled == 0) return "has cluster support disabled";
+    if (storages->restore.phase != RESTORE_NONE) return "has a restore that has not finished";
     if (storages->feeds.count > 0) return "has a change feed: remove it with RAFT FEED DROP";
     if (schemas_count(storages) > 0) return "has a search index: remove it with FT.DROPINDEX";
     return NULL;

@@ -9,6 +9,8 @@
 #include "storages/core/keyspace/whole_databases.h"
 #include "storages/shards/claim_steps.h"
 
+#define RESTORE_REASON "a restore has not finished"
+
 static uint32_t slots_in(struct slot_range range) {
     return range.last + 1u - range.first;
 }
@@ -106,6 +108,10 @@ void shard_step_freeze(const struct shard_apply *apply, struct wire *wire) {
     const bool *vacant = state->claims.vacant;
     if (slot_mask_has_any(vacant, range) && !slot_mask_has_all(vacant, range)) return;
     if (fails_for_databases(apply->storages, job, range)) return;
+    if (apply->storages->restore.phase != RESTORE_NONE) {
+        shards_end_job(apply->storages, job, JOB_FAILED, BYTES(RESTORE_REASON));
+        return;
+    }
     job->state = JOB_RUNNING;
     state->step = (struct shard_step){.phase = STEP_FROZEN,
                                       .number = apply->index,
@@ -191,6 +197,12 @@ void shard_step_fail(const struct shard_apply *apply, struct wire *wire) {
     struct bytes reason = wire_take(wire, wire->rest.size);
     if (wire_is_complete(wire) && job != NULL && shard_job_is_open(job))
         shards_end_job(apply->storages, job, JOB_FAILED, reason);
+}
+
+void shard_step_stop_for_restore(struct storages *storages) {
+    if (storages->shards->step.phase != STEP_FROZEN) return;
+    shards_abort_step(storages, BYTES(RESTORE_REASON));
+    shard_state_update_statuses(storages->shards);
 }
 
 /* --- the target ------------------------------------------------------------------------------- */

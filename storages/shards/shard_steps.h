@@ -12,6 +12,9 @@ void shard_step_abort(const struct shard_apply *apply, struct wire *wire);
 void shard_step_done(const struct shard_apply *apply, struct wire *wire);
 void shard_step_fail(const struct shard_apply *apply, struct wire *wire);
 
+/* Call when a restore has begun. Until it ends, no slot leaves this shard. */
+void shard_step_stop_for_restore(struct storages *storages);
+
 void shard_step_piece(const struct shard_apply *apply, struct wire *wire);
 void shard_step_take(const struct shard_apply *apply, struct wire *wire);
 void shard_step_drop(const struct shard_apply *apply, struct wire *wire);

@@ -13,7 +13,7 @@ static void flush_data(struct storages *storages) {
     for (unsigned db = 0; db < storages_database_count(storages); db++)
         keyspace_flush(&call, (uint8_t)db);
     keyspace_end_flush(&call);
-    storages_flush_libraries(storages);
+    if (!storages_restore_skips_libraries(storages)) storages_flush_libraries(storages);
 }
 
 void live_load_begin(struct storages *storages, int64_t now_ms) {
@@ -45,7 +45,8 @@ enum error live_load_feed(struct storages *storages, struct bytes piece) {
 
 uint32_t live_load_library_count(const struct storages *storages) {
     const struct rdb_reader *reader = storages->source_reader;
-    bool has_all = reader != NULL && rdb_reader_head_is_read(reader);
+    bool has_all = reader != NULL && rdb_reader_head_is_read(reader) &&
+                   !storages_restore_skips_libraries(storages);
     return has_all ? libraries_count(&storages->libraries) : 0;
 }
 

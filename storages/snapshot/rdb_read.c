@@ -276,6 +276,10 @@ static enum rdb_progress put_item(struct rdb_reader *reader, struct item *item) 
         keyspace_release(reader->storages, item);
         return malformed(reader, "invalid expiry for a Hamok snapshot");
     }
+    if (storages_restore_excludes(reader->storages, reader->db, item_key_span(item))) {
+        keyspace_release(reader->storages, item);
+        return malformed(reader, "the key belongs to another shard");
+    }
     if (UNLIKELY(reader->stamp != 0)) {
         if (!stamps_apply_to(reader->storages, item)) {
             keyspace_release(reader->storages, item);
@@ -863,7 +867,8 @@ static enum rdb_progress state_library(struct rdb_reader *reader) {
     struct bytes text;
     enum rdb_progress progress = rdb_read_string(&reader->input, &text);
     if (progress != RDB_GO_ON) return progress;
-    if (!storages_load_library(reader->storages, text))
+    if (!storages_restore_skips_libraries(reader->storages) &&
+        !storages_load_library(reader->storages, text))
         return malformed(reader, "a function library has a missing or duplicate name");
     rdb_input_trim(&reader->input);
     reader->state = state_opcode;

@@ -3,6 +3,7 @@
  * Sentinel. */
 #include "src/admin/core/copy.h"
 #include "src/admin/core/report.h"
+#include "src/admin/core/restore_barrier.h"
 #include "src/admin/core/restore_plan.h"
 #include "src/admin/core/text.h"
 #include "src/admin/core/url.h"
@@ -19,6 +20,21 @@ static void read_redis(struct bytes info, const struct address *source) {
     if (copy_find_master(info, "mymaster", &address)) CHECK(address.port != 0);
     copy_needs_discard(info, info, source);
     copy_state(info, info);
+}
+
+/* Each part of the input is a shard's reply to RAFT RESTORE STATE. */
+static void follow_barrier(struct bytes rest) {
+    struct bytes states[4];
+    uint8_t count = 0;
+    while (count < COUNT_OF(states) && text_split(&rest, '\v', &states[count]))
+        count++;
+    struct barrier barrier = {.file = 7};
+    for (int i = 0; i < 20; i++) {
+        barrier_advance(&barrier, states, count);
+        for (uint32_t slot = 0; barrier.step == BARRIER_DELETE && slot < BARRIER_SLOT_COUNT; slot++)
+            CHECK(barrier.owners[slot] < count);
+        if (barrier.step == BARRIER_AGAIN) barrier_restart(&barrier);
+    }
 }
 
 /* A single byte stands for a failure. */
@@ -45,6 +61,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         url_settle(&url, NULL, "password");
     }
     read_redis(bytes_of(data, size), &address);
+    follow_barrier(bytes_of(data, size));
     struct view view = {0};
     struct buffer routes = {0}, out = {0};
     struct bytes rest = bytes_of(data, size), replies;

@@ -20,6 +20,11 @@ bool link_restore_is_running(const struct source_link *link) {
             restore_is_running(storages_restore_state(replica->storages), restore->id));
 }
 
+bool link_restore_has_loaded(const struct source_link *link) {
+    return link->session.start_index <= link->replica->applied_index &&
+           storages_restore_state(link->replica->storages)->phase == RESTORE_LOADED;
+}
+
 /* A new buffer each time, so that it shrinks with the window when memory gets short. */
 void link_restore_receive(struct source_link *link, struct bytes piece) {
     struct source_connection *connection = &link->connections[SOURCE_REPLICATION];
@@ -43,10 +48,12 @@ static void give_up_restore(struct source_link *link, enum restore_result result
     link->restore.is_ending = true;
 }
 
-/* Returns NULL if the restore can continue. Once the whole file has arrived, it needs no client. */
+/* Returns NULL if the restore can continue. A file that has arrived needs no client to load. */
 static const char *why_client_is_lost(struct source_link *link) {
     struct link_restore *restore = &link->restore;
-    if (restore->received_bytes == restore->size_bytes) return NULL;
+    if (restore->received_bytes > 0 && restore->received_bytes == restore->size_bytes &&
+        !link_restore_has_loaded(link))
+        return NULL;
     const struct session *client = replica_find_session(link->replica, restore->client);
     if (client == NULL) return "its client has disconnected";
     if (client->task != NULL) restore->busy_us = link_now_us(link);
@@ -79,18 +86,26 @@ static const char *why_file_does_not_fit(struct source_link *link) {
                : NULL;
 }
 
-static void propose_restore_pieces(struct source_link *link) {
+static void propose_deletion(struct source_link *link, struct source_entry entry) {
     struct link_session *session = &link->session;
+    if (session->start_index != UINT64_MAX) return;
+    source_link_propose(link, entry);
+    session->start_index = link->proposed_index;
+    session->snapshot_was_needed = link->replica->snapshots.is_needed;
+}
+
+static void propose_restore_pieces(struct source_link *link) {
+    const struct link_restore *restore = &link->restore;
+    if (restore->file != 0)
+        propose_deletion(link, (struct source_entry){.step = SOURCE_RESTORE_DELETE,
+                                                     .from = restore->file,
+                                                     .to = restore->size_bytes});
     struct bytes input = source_link_input(link, SOURCE_REPLICATION);
     size_t piece_size = source_link_piece_size(link);
     while (input.size > 0 && source_link_has_room(link, input.size)) {
-        if (session->start_index == UINT64_MAX) {
-            source_link_propose(link, (struct source_entry){.step = SOURCE_RESTORE_CLEAR});
-            session->start_index = link->proposed_index;
-            session->snapshot_was_needed = link->replica->snapshots.is_needed;
-        }
+        propose_deletion(link, (struct source_entry){.step = SOURCE_RESTORE_CLEAR});
         struct source_entry entry = {.step = SOURCE_RESTORE_PIECE,
-                                     .from = link->restore.received_bytes - input.size,
+                                     .from = restore->received_bytes - input.size,
                                      .data = bytes_slice(input, 0, piece_size)};
         source_link_propose(link, entry);
         input = bytes_slice(input, entry.data.size, SIZE_MAX);
@@ -102,7 +117,9 @@ static bool tend_restore(struct source_link *link) {
     const struct link_session *session = &link->session;
     if (!link_restore_is_running(link)) return false;
     if (link->restore.is_ending || !source_link_may_propose(link)) return true;
-    const char *lost = why_client_is_lost(link), *unfit = why_file_does_not_fit(link);
+    const char *lost = why_client_is_lost(link);
+    if (lost == NULL && link_restore_has_loaded(link)) return true;
+    const char *unfit = why_file_does_not_fit(link);
     bool blocks_snapshot = session->start_index != UINT64_MAX &&
                            link->replica->snapshots.is_needed && !session->snapshot_was_needed;
     if (lost != NULL)
@@ -118,13 +135,14 @@ static bool tend_restore(struct source_link *link) {
 
 void link_restore_begin(struct source_link *link, uint64_t client, uint64_t size_bytes) {
     const struct replica *replica = link->replica;
-    bool is_retry = storages_restore_state(replica->storages)->phase == RESTORE_INCOMPLETE;
+    bool is_retry = restore_has_deleted(storages_restore_state(replica->storages));
     source_link_reset(link);
     source_link_propose(link,
                         (struct source_entry){.step = SOURCE_RESTORE_BEGIN, .to = size_bytes});
     link->restore = (struct link_restore){.id = link->proposed_index,
                                           .term = replica->leading_term,
                                           .client = client,
+                                          .has_barrier = size_bytes == 0,
                                           .size_bytes = size_bytes,
                                           .tend = tend_restore};
     link->session = (struct link_session){

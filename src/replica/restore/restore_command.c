@@ -13,15 +13,17 @@ enum { RESTORE_PIECE_MAX = 16 << 20 };
 
 static const char outcome_unknown[] =
     "UNKNOWN the leader may have changed: see restore_result in INFO";
+static const char bad_size[] = "ERR the size must be a positive integer";
 static const char bad_number[] = "ERR the size, the ID and the offset must not be negative";
 
 struct restore_task {
     struct task task;
     struct source_link *link;
     uint64_t term;
-    uint64_t index;      /* of the step's entry; for DATA, the ID */
+    uint64_t id;         /* of the restore, unless the step is CANCEL */
+    uint64_t index;      /* of the step's entry, unless it is DELETE or DATA */
     bool is_last;        /* DATA: it ends the file */
-    uint64_t sync_index; /* DATA: the applied index when the restore was seen to be complete */
+    uint64_t sync_index; /* the applied index when the step was seen to be done */
 };
 
 static void await_step(struct source_link *link, struct command_call *call,
@@ -39,7 +41,40 @@ static bool entry_is_pending(const struct restore_task *task) {
            task->link->replica->applied_index < task->index;
 }
 
-/* --- BEGIN ------------------------------------------------------------------------------------ */
+static bool is_running(const struct restore_task *task) {
+    return task->link->restore.id == task->id && link_restore_is_running(task->link);
+}
+
+static void reply_not_running(struct command_call *call, uint64_t id, const char *otherwise) {
+    const struct restore_state *state = storages_restore_state(call->storages);
+    if (state->id == id && state->error[0] != '\0')
+        reply_error_format(call->reply, "ERR the restore has ended (restore_result:%s): %s",
+                           restore_result_name(state->result), state->error);
+    else
+        reply_error(call->reply, otherwise);
+}
+
+/* Whether the call names the restore of its connection. If not, it has got an error. */
+static bool names_own_restore(const struct source_link *link, struct command_call *call) {
+    int64_t id;
+    if (!command_at_least(call, 3, 0, bad_number, &id)) return false;
+    if (link_restore_is_running(link) && link->restore.id == (uint64_t)id &&
+        link->restore.client == call->client)
+        return true;
+    reply_not_running(call, (uint64_t)id, "ERR this connection runs no restore with that ID");
+    return false;
+}
+
+/* With raft-fsync no, a power loss could otherwise undo a step on which the client has acted. */
+static bool reply_ok_if_durable(struct restore_task *task, struct command_call *call) {
+    struct replica *replica = task->link->replica;
+    if (task->sync_index == 0) task->sync_index = replica->applied_index;
+    if (!replica_sync_through(replica, task->sync_index)) return false;
+    reply_ok(call->reply);
+    return true;
+}
+
+/* --- BEGIN and PAUSE -------------------------------------------------------------------------- */
 
 static bool poll_begin(struct task *base, struct command_call *call) {
     const struct restore_task *task = (struct restore_task *)base;
@@ -48,17 +83,18 @@ static bool poll_begin(struct task *base, struct command_call *call) {
         reply_error(call->reply, outcome_unknown);
     else if (storages_restore_state(call->storages)->id != task->index)
         reply_error(call->reply, "ERR the restore has not begun, because REPLICAOF or a change of "
-                                 "cluster-enabled came first");
+                                 "the shards came first");
     else
         reply_integer(call->reply, (int64_t)task->index);
     return true;
 }
 
 static void run_restore_begin(struct source_link *link, struct command_call *call) {
-    int64_t size;
-    if (!command_at_least(call, 3, 1, "ERR the size must be a positive integer", &size)) return;
-    const char *obstacle = link_restore_is_running(link) ? REPLY_RESTORE_RUNNING
-                                                         : live_restore_obstacle(call->storages);
+    int64_t size = 0;
+    if (call->count == 4 && !command_at_least(call, 3, 1, bad_size, &size)) return;
+    const char *obstacle = link_restore_is_running(link)
+                               ? REPLY_RESTORE_RUNNING
+                               : live_restore_obstacle(call->storages, size == 0);
     if (obstacle != NULL) {
         reply_error(call->reply, obstacle);
         return;
@@ -72,35 +108,19 @@ static void run_restore_begin(struct source_link *link, struct command_call *cal
 
 /* --- DATA ------------------------------------------------------------------------------------- */
 
-static void reply_not_running(struct command_call *call, uint64_t id, const char *otherwise) {
-    const struct restore_state *state = storages_restore_state(call->storages);
-    if (state->id == id && state->error[0] != '\0')
-        reply_error_format(call->reply, "ERR the restore has ended (restore_result:%s): %s",
-                           restore_result_name(state->result), state->error);
-    else
-        reply_error(call->reply, otherwise);
-}
-
-/* With raft-fsync no, a power loss could otherwise undo the last piece, and leave no data. */
-static bool is_durable(struct restore_task *task) {
-    struct replica *replica = task->link->replica;
-    if (task->sync_index == 0) task->sync_index = replica->applied_index;
-    return replica_sync_through(replica, task->sync_index);
-}
-
 static bool poll_data(struct task *base, struct command_call *call) {
     struct restore_task *task = (struct restore_task *)base;
     struct source_link *link = task->link;
     const struct restore_state *state = storages_restore_state(call->storages);
-    if (link->restore.id == task->index && link_restore_is_running(link)) {
-        size_t waiting_bytes = source_link_input(link, SOURCE_REPLICATION).size;
-        if (task->is_last || waiting_bytes >= source_link_file_window(link)) return false;
-    } else if (state->id != task->index || state->result != RESTORE_COMPLETED) {
-        reply_not_running(call, task->index, outcome_unknown);
+    if (is_running(task) ? link_restore_has_loaded(link)
+                         : state->id == task->id && state->result == RESTORE_COMPLETED)
+        return reply_ok_if_durable(task, call);
+    if (!is_running(task)) {
+        reply_not_running(call, task->id, outcome_unknown);
         return true;
-    } else if (!is_durable(task)) {
-        return false;
     }
+    size_t waiting_bytes = source_link_input(link, SOURCE_REPLICATION).size;
+    if (task->is_last || waiting_bytes >= source_link_file_window(link)) return false;
     reply_ok(call->reply);
     return true;
 }
@@ -108,13 +128,11 @@ static bool poll_data(struct task *base, struct command_call *call) {
 static void run_restore_data(struct source_link *link, struct command_call *call) {
     const struct link_restore *restore = &link->restore;
     struct bytes piece = call->args[5];
-    int64_t id, offset;
-    if (!command_at_least(call, 3, 0, bad_number, &id) ||
-        !command_at_least(call, 4, 0, bad_number, &offset))
+    int64_t offset;
+    if (!command_at_least(call, 4, 0, bad_number, &offset) || !names_own_restore(link, call))
         return;
-    if (!link_restore_is_running(link) || restore->id != (uint64_t)id ||
-        restore->client != call->client) {
-        reply_not_running(call, (uint64_t)id, "ERR this connection runs no restore with that ID");
+    if (restore->size_bytes == 0) {
+        reply_error(call->reply, "ERR send DELETE before DATA");
     } else if ((uint64_t)offset != restore->received_bytes) {
         reply_error_format(call->reply, "ERR the next piece must have the offset %llu",
                            (unsigned long long)restore->received_bytes);
@@ -127,9 +145,97 @@ static void run_restore_data(struct source_link *link, struct command_call *call
                        !INJECTED(link->replica->config.planted_source, SOURCE_PLANTED_REPLY_EARLY);
         await_step(link, call,
                    (struct restore_task){.task = {.poll = poll_data, .stops_reading = true},
-                                         .index = restore->id,
+                                         .id = restore->id,
                                          .is_last = is_last});
     }
+}
+
+/* --- the steps between PAUSE and RESUME ------------------------------------------------------- */
+
+static bool names_own_barrier(const struct source_link *link, struct command_call *call) {
+    if (!names_own_restore(link, call)) return false;
+    if (!link->restore.has_barrier)
+        reply_error(call->reply, "ERR this step needs a restore that began with PAUSE");
+    return link->restore.has_barrier;
+}
+
+static void propose_step(struct source_link *link, struct command_call *call, enum source_step step,
+                         bool (*poll)(struct task *, struct command_call *)) {
+    source_link_propose(link, (struct source_entry){.step = step});
+    await_step(link, call,
+               (struct restore_task){
+                   .task.poll = poll, .id = link->restore.id, .index = link->proposed_index});
+}
+
+static bool poll_state(struct task *base, struct command_call *call) {
+    const struct restore_task *task = (struct restore_task *)base;
+    if (entry_is_pending(task)) return false;
+    if (!is_running(task)) {
+        reply_not_running(call, task->id, outcome_unknown);
+        return true;
+    }
+    struct buffer text = {0};
+    live_restore_describe(call->storages, &text);
+    reply_bulk(call->reply, buffer_bytes(&text));
+    buffer_clear(&text);
+    return true;
+}
+
+/* Its entry proves that the restore was still running when the command arrived. */
+static void run_restore_state(struct source_link *link, struct command_call *call) {
+    if (names_own_barrier(link, call)) propose_step(link, call, SOURCE_RESTORE_STATE, poll_state);
+}
+
+static bool poll_hold(struct task *base, struct command_call *call) {
+    struct restore_task *task = (struct restore_task *)base;
+    if (entry_is_pending(task)) return false;
+    if (is_running(task)) return reply_ok_if_durable(task, call);
+    reply_not_running(call, task->id, outcome_unknown);
+    return true;
+}
+
+static void run_restore_hold(struct source_link *link, struct command_call *call) {
+    if (names_own_barrier(link, call)) propose_step(link, call, SOURCE_RESTORE_HOLD, poll_hold);
+}
+
+/* The link proposes the entry, after the nodes have had time to compact an earlier attempt. */
+static bool poll_delete(struct task *base, struct command_call *call) {
+    struct restore_task *task = (struct restore_task *)base;
+    task->index = is_running(task) ? task->link->session.start_index : 0;
+    return poll_hold(base, call);
+}
+
+static void run_restore_delete(struct source_link *link, struct command_call *call) {
+    struct link_restore *restore = &link->restore;
+    int64_t size, file;
+    if (!command_at_least(call, 4, 1, bad_size, &size) ||
+        !command_at_least(call, 5, 1, "ERR the file's number must be a positive integer", &file) ||
+        !names_own_barrier(link, call))
+        return;
+    if (restore->file != 0 || storages_restore_state(call->storages)->phase == RESTORE_PAUSED) {
+        reply_error(call->reply, "ERR send DELETE once, after HOLD");
+        return;
+    }
+    restore->size_bytes = (uint64_t)size;
+    restore->file = (uint64_t)file;
+    link->has_work = true;
+    await_step(link, call, (struct restore_task){.task.poll = poll_delete, .id = restore->id});
+}
+
+static bool poll_resume(struct task *base, struct command_call *call) {
+    struct restore_task *task = (struct restore_task *)base;
+    if (entry_is_pending(task)) return false;
+    const struct restore_state *state = storages_restore_state(call->storages);
+    if (task->sync_index != 0 || (state->id == task->id && state->phase == RESTORE_NONE &&
+                                  state->result != RESTORE_DISCARDED))
+        return reply_ok_if_durable(task, call);
+    reply_not_running(call, task->id,
+                      is_running(task) ? "ERR the file is not loaded yet" : outcome_unknown);
+    return true;
+}
+
+static void run_restore_resume(struct source_link *link, struct command_call *call) {
+    if (names_own_barrier(link, call)) propose_step(link, call, SOURCE_RESTORE_RESUME, poll_resume);
 }
 
 /* --- CANCEL ----------------------------------------------------------------------------------- */
@@ -139,7 +245,10 @@ static bool poll_cancel(struct task *base, struct command_call *call) {
     if (entry_is_pending(task)) return false;
     if (!link_leads_in(task->link, task->term))
         reply_error(call->reply, outcome_unknown);
-    else if (storages_restore_state(call->storages)->phase >= RESTORE_INCOMPLETE)
+    else if (storages_restore_state(call->storages)->phase == RESTORE_HELD)
+        reply_error(call->reply, "ERR other shards may have deleted their data: run hamok restore "
+                                 "FILE, or keep this shard's with RAFT RESTORE CANCEL FORCE");
+    else if (restore_has_deleted(storages_restore_state(call->storages)))
         reply_error(call->reply, "ERR the old data is deleted: run hamok restore FILE, or accept "
                                  "an empty database with RAFT RESTORE CANCEL FORCE");
     else
@@ -159,11 +268,22 @@ static void run_restore_cancel(struct source_link *link, struct command_call *ca
 typedef void restore_step(struct source_link *link, struct command_call *call);
 
 static restore_step *find_restore_step(const struct command_call *call) {
-    if (command_option(call, 2, "begin")) return call->count == 4 ? run_restore_begin : NULL;
-    if (command_option(call, 2, "data")) return call->count == 6 ? run_restore_data : NULL;
-    bool has_cancel_form =
-        call->count == 3 || (call->count == 4 && command_option(call, 3, "force"));
-    return command_option(call, 2, "cancel") && has_cancel_form ? run_restore_cancel : NULL;
+    static const struct {
+        const char *name;
+        uint32_t count;
+        restore_step *run;
+    } steps[] = {
+        {"begin", 4, run_restore_begin},   {"data", 6, run_restore_data},
+        {"cancel", 3, run_restore_cancel}, {"pause", 3, run_restore_begin},
+        {"state", 4, run_restore_state},   {"hold", 4, run_restore_hold},
+        {"delete", 6, run_restore_delete}, {"resume", 4, run_restore_resume},
+    };
+    for (size_t i = 0; i < COUNT_OF(steps); i++)
+        if (call->count == steps[i].count && command_option(call, 2, steps[i].name))
+            return steps[i].run;
+    bool is_forced_cancel =
+        call->count == 4 && command_option(call, 2, "cancel") && command_option(call, 3, "force");
+    return is_forced_cancel ? run_restore_cancel : NULL;
 }
 
 void restore_command_run(struct source_link *link, struct command_call *call) {

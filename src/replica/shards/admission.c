@@ -143,6 +143,8 @@ struct import_finding admission_of_offer(struct replica *replica, uint8_t shard,
     struct shard_link *link = shards_link(replica, shard);
     if (shard_is_forgotten(&state->records[SHARD_SELF]))
         return (struct import_finding){IMPORT_REFUSED, "the target shard has been forgotten"};
+    if (storages_restore_state(replica->storages)->phase != RESTORE_NONE)
+        return (struct import_finding){IMPORT_REFUSED, "the target is being restored"};
     if (piece->step == 0) {
         if (is_older_than_flush(replica, piece->job_age_ms)) return flushed;
         link->was_probed = true;

@@ -147,6 +147,8 @@ static struct copy copy_of(const struct replica *replica, const struct cut_entry
                      request->action != CUT_PROBE && request->action != CUT_HOLD &&
                      !cut_id_equal(storages_cuts(replica->storages)->hold.id, request->id);
     bool has_begun = file->state != CUT_FILE_NONE && cut_id_equal(file->id, request->id);
+    if (!has_begun && restore_has_deleted(storages_restore_state(replica->storages)))
+        return (struct copy){COPY_FAILED, "has no data until hamok restore FILE has finished"};
     if (!request->has_files)
         return cuts->report.has_history ? (struct copy){COPY_READY, ""}
                                         : (struct copy){COPY_FAILED, "has raft-history off"};

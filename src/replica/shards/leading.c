@@ -186,7 +186,7 @@ void shards_tend(struct replica *replica) {
     disputes_tend(replica);
     import_tend(replica);
     export_tend(replica);
-    balancing_tend(replica);
+    if (storages_restore_state(replica->storages)->phase == RESTORE_NONE) balancing_tend(replica);
     statuses_tend(replica);
     reports_tend(replica);
 }

@@ -12,6 +12,7 @@
 #include "src/replica/state/source_entry.h"
 #include "src/replica/state/source_planted.h"
 #include "storages/core/keyspace/allowance.h"
+#include "storages/shards/shard_steps.h"
 #include "storages/snapshot/live_load.h"
 #include "storages/snapshot/live_restore.h"
 #include "storages/snapshot/source.h"
@@ -35,6 +36,11 @@ static const unsigned phases_of_step[SOURCE_STEPS] = {
 
 static bool is_of_restore(const struct source_entry *entry) {
     return entry->step >= SOURCE_RESTORE_BEGIN;
+}
+
+static uint32_t level_of(const struct source_entry *entry) {
+    if (entry->step >= SOURCE_RESTORE_STATE) return LEVEL_OF_SHARD_RESTORE;
+    return is_of_restore(entry) ? LEVEL_OF_RESTORE : LEVEL_OF_REPLICATION;
 }
 
 static bool fits_state(const struct replica *replica, const struct source_entry *entry) {
@@ -185,6 +191,22 @@ static void apply_step(struct replica *replica, const struct entry_header *heade
     case SOURCE_RESTORE_BEGIN:
         live_restore_begin(storages,
                            (struct restore_file){.id = header->index, .size_bytes = entry->to});
+        if (storages_shards(storages) != NULL &&
+            storages_restore_state(storages)->id == header->index &&
+            !INJECTED(replica->config.planted_source, SOURCE_PLANTED_KEEP_STEP))
+            shard_step_stop_for_restore(storages);
+        break;
+    case SOURCE_RESTORE_HOLD:
+        live_restore_hold(storages, entry->generation);
+        break;
+    case SOURCE_RESTORE_DELETE:
+        live_restore_delete(storages, (struct restore_file){.id = entry->generation,
+                                                            .size_bytes = entry->to,
+                                                            .name = entry->from});
+        replica->statistics.commands_changing++;
+        break;
+    case SOURCE_RESTORE_RESUME:
+        live_restore_resume(storages, entry->generation);
         break;
     case SOURCE_RESTORE_CLEAR:
         live_restore_clear(storages, entry->generation);
@@ -198,12 +220,18 @@ static void apply_step(struct replica *replica, const struct entry_header *heade
         live_restore_finish(storages);
         break;
     case SOURCE_RESTORE_ABORT:
+        if (INJECTED(replica->config.planted_source,
+                     storages_restore_state(storages)->phase == RESTORE_LOADED
+                         ? SOURCE_PLANTED_SERVE_LOADED
+                         : SOURCE_PLANTED_HOLD_ENDS))
+            live_restore_resume(storages, entry->generation);
         live_restore_abort(storages, entry->generation, (enum restore_result)entry->detail,
                            entry->data);
         break;
     case SOURCE_RESTORE_CANCEL:
         live_restore_cancel(storages, entry->detail != 0);
         break;
+    case SOURCE_RESTORE_STATE:
     case SOURCE_STEPS:
         break;
     }
@@ -238,17 +266,18 @@ void source_apply_entry(struct replica *replica, const struct entry_header *head
                         struct bytes body) {
     struct storages *storages = replica->storages;
     struct source_entry entry;
-    if (!source_entry_read(body, &entry) ||
-        storages_level(storages) <
-            (is_of_restore(&entry) ? LEVEL_OF_RESTORE : LEVEL_OF_REPLICATION)) {
+    if (!source_entry_read(body, &entry) || storages_level(storages) < level_of(&entry)) {
         fail_malformed(replica, header);
         return;
     }
     if (!fits_state(replica, &entry)) return;
+    uint64_t catalog_mark = is_of_restore(&entry) ? live_restore_catalog_mark(storages) : 0;
     apply_unless_skipped(replica, header, &entry);
     storages_mix_digest(storages, hash_chain(header->body_hash, storages_source(storages)->phase));
-    if (is_of_restore(&entry))
+    if (is_of_restore(&entry)) {
+        live_restore_publish(storages, catalog_mark);
         storages_mix_digest(storages, storages_restore_state(storages)->result);
+    }
     /* Idle followers would otherwise show the new state only after the next heartbeat. */
     bool is_bulk = entry.step == SOURCE_RUN || entry.step == SOURCE_PIECE ||
                    (entry.step == SOURCE_RESTORE_PIECE && replica_loads_source(replica));
@@ -260,8 +289,10 @@ void source_apply_new_term(struct replica *replica) {
         source_note_unlinked(replica->storages, (struct bytes){0});
     const struct restore_state *restore = storages_restore_state(replica->storages);
     if (restore->result != RESTORE_RUNNING) return;
+    uint64_t catalog_mark = live_restore_catalog_mark(replica->storages);
     live_restore_abort(replica->storages, restore->id, RESTORE_INTERRUPTED,
                        BYTES("the leader changed or restarted"));
+    live_restore_publish(replica->storages, catalog_mark);
     if (INJECTED(replica->config.planted_source, SOURCE_PLANTED_RESUME_EMPTY))
         live_restore_cancel(replica->storages, true);
     storages_unit_end(replica->storages);

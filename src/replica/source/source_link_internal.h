@@ -80,7 +80,9 @@ struct link_session {
 struct link_restore {
     uint64_t id; /* 0: there is none */
     uint64_t term, client;
-    uint64_t size_bytes, received_bytes;
+    bool has_barrier; /* the next two are then 0 until DELETE */
+    uint64_t size_bytes, file;
+    uint64_t received_bytes;
     uint64_t busy_us; /* when the client last waited for a reply */
     bool is_ending;   /* ABORT has been proposed */
     /* Replaces the link's own work in each iteration. False once the restore has ended. */

@@ -31,11 +31,16 @@ enum source_step {
     SOURCE_TAKE_OVER, /* from: the offset at which the source hands over */
     SOURCE_END,       /* data: why a hand-over has failed, or empty */
     /* RAFT RESTORE, from LEVEL_OF_RESTORE on. `generation` is the ID of the restore. */
-    SOURCE_RESTORE_BEGIN,  /* to: the file's size. The entry's index becomes the ID */
+    SOURCE_RESTORE_BEGIN,  /* to: the file's size, or 0 for PAUSE. Its index becomes the ID */
     SOURCE_RESTORE_CLEAR,  /* deletes the old data */
     SOURCE_RESTORE_PIECE,  /* from: position in the file; data: the file's next bytes */
     SOURCE_RESTORE_ABORT,  /* detail: RESTORE_INTERRUPTED or RESTORE_FAILED; data: the reason */
     SOURCE_RESTORE_CANCEL, /* of any restore. detail: 1 for FORCE */
+    /* With a barrier, from LEVEL_OF_SHARD_RESTORE on. */
+    SOURCE_RESTORE_STATE, /* changes nothing */
+    SOURCE_RESTORE_HOLD,
+    SOURCE_RESTORE_DELETE, /* from: the client's name for the data; to: the file's size */
+    SOURCE_RESTORE_RESUME,
     SOURCE_STEPS,
 };
 

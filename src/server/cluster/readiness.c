@@ -150,7 +150,7 @@ struct readiness_report readiness_evaluate(struct server *server) {
         report.participates &= report.checks[i].passed;
     }
     const struct storages *storages = replica_storages(server->replica);
-    if (storages_restore_state(storages)->phase >= RESTORE_INCOMPLETE)
+    if (restore_has_deleted(storages_restore_state(storages)))
         report.awaited_load = "restore";
     else if (storages_incomplete_error(storages) != NULL)
         report.awaited_load = "full_sync";

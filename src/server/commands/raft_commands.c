@@ -870,6 +870,8 @@ static void run_help(struct command_call *call) {
         "    End the membership of the node with this id.",
         "RESTORE BEGIN <size> | DATA <id> <offset> <bytes> | CANCEL [FORCE]",
         "    Replace all data with that of an RDB file. Use the command hamok restore FILE.",
+        "RESTORE PAUSE | STATE <id> | HOLD <id> | DELETE <id> <size> <file> | RESUME <id>",
+        "    The steps by which hamok restore FILE replaces the data of all shards.",
         "RETRY <index>",
         "    Have the nodes that are halted at <index> try the command that crashed them again.",
         "SET [NX] <setting> <value> [<setting> <value> ...]",
@@ -969,7 +971,8 @@ static const struct command raft_commands[] = {
      .complexity = "O(N) for the N bytes of the file",
      .summary = "Replace all data with that of an RDB file",
      .arguments = "o:step(i:size=BEGIN b:data=DATA(i:id i:offset s:bytes) "
-                  "b:cancel=CANCEL(t:force=FORCE?))"},
+                  "b:cancel=CANCEL(t:force=FORCE?) t:pause=PAUSE i:state-id=STATE i:hold-id=HOLD "
+                  "b:delete=DELETE(i:id i:size i:file) i:resume-id=RESUME)"},
     {.id = 677,
      .name = "raft|help",
      .scope = SCOPE_NODE,

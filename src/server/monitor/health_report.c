@@ -347,10 +347,13 @@ static void observe_source(struct look *look, const struct source_state *source)
 
 static void observe_restore(struct look *look) {
     const struct restore_state *restore = storages_restore_state(look->storages);
-    bool has_deleted = restore->phase != RESTORE_NONE && restore->phase != RESTORE_PAUSED;
-    group(look, HEALTH_RESTORE_PAUSED, restore->phase == RESTORE_PAUSED);
-    group(look, HEALTH_RESTORE_LOADING, has_deleted && restore->result == RESTORE_RUNNING);
-    group(look, HEALTH_RESTORE_UNFINISHED, has_deleted && restore->result != RESTORE_RUNNING);
+    bool has_deleted = restore_has_deleted(restore);
+    bool is_running = restore->result == RESTORE_RUNNING;
+    group(look, HEALTH_RESTORE_PAUSED, !has_deleted && is_running);
+    group(look, HEALTH_RESTORE_HELD, restore->phase == RESTORE_HELD && !is_running);
+    group(look, HEALTH_RESTORE_LOADING, has_deleted && is_running);
+    group(look, HEALTH_RESTORE_UNFINISHED, has_deleted && !is_running);
+    explain(look, HEALTH_RESTORE_HELD, 0, restore->error);
     explain(look, HEALTH_RESTORE_UNFINISHED, 0, restore->error);
 }
 

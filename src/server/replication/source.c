@@ -151,13 +151,15 @@ static void log_restore(struct server *server) {
         log_line(&server->log, LOG_LEVEL_NOTICE, "Restore %" PRIu64 " of %" PRIu64 " bytes: %s",
                  restore->id, restore->total_bytes,
                  restore->result == RESTORE_COMPLETED ? "completed"
+                 : restore->phase == RESTORE_LOADED   ? "loaded, and waiting for the other shards"
                  : restore->phase == RESTORE_LOADING  ? "loading the file in place of all data"
                                                      : "waiting for the file, and refusing writes");
     else
         log_line(&server->log, LOG_LEVEL_WARNING, "Restore %" PRIu64 " has ended (%s): %s. %s",
                  restore->id, restore_result_name(restore->result), restore->error,
-                 restore->phase == RESTORE_NONE
-                     ? "Writes are accepted again"
+                 restore->phase == RESTORE_NONE ? "Writes are accepted again"
+                 : restore->phase == RESTORE_HELD
+                     ? "Writes stay paused: run hamok restore FILE"
                      : "The cluster has no data: run hamok restore FILE");
 }
 

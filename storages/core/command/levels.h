@@ -117,6 +117,7 @@ enum storages_level {
     LEVEL_OF_FIXED_NUMBERS = 25,   /* a function cannot assign to a number of its library */
     LEVEL_OF_FENCES = 25,          /* min-replicas-to-write; scripts tell RESTRICT_PROMOTED apart */
     LEVEL_OF_BOUNDED_VSIM = 25,    /* VSIM indexes lists, has a time limit, and a bounded reply */
+    LEVEL_OF_SHARD_RESTORE = 25,   /* RAFT RESTORE in cluster mode, and its steps from PAUSE on */
     LEVEL_OF_LOCAL_COMMANDS = 25,  /* rules and scripts know those of note_local_commands() */
     /* The level of the last release. No older node can connect, and no node serves or proposes
      * commands below it, so only the apply and the readers of files check lower levels. */

@@ -16,6 +16,7 @@
 #include "storages/core/keyspace/settings_table.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/waiters.h"
+#include "storages/core/keyspace/whole_databases.h"
 #include "storages/core/slots/slot_index.h"
 #include "storages/core/structures/field_names.h"
 #include "storages/core/structures/label_index.h"
@@ -306,6 +307,17 @@ const struct source_state *storages_source(const struct storages *storages) {
 
 const struct restore_state *storages_restore_state(const struct storages *storages) {
     return &storages->restore;
+}
+
+bool storages_restore_excludes(const struct storages *storages, uint8_t db, struct bytes key) {
+    return storages->restore.phase == RESTORE_LOADING && storages->shards != NULL &&
+           !shard_state_owns(storages->shards, storages_slot_of(storages, db, key));
+}
+
+bool storages_restore_skips_libraries(const struct storages *storages) {
+    const struct shard_state *shards = storages->shards;
+    return restore_has_deleted(&storages->restore) && shards != NULL &&
+           shard_state_shares_catalog(shards) && !shard_state_is_home(shards);
 }
 
 bool storages_loads_file(const struct storages *storages) {

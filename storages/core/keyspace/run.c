@@ -93,6 +93,9 @@ const char *storages_incomplete_error(const struct storages *storages) {
     if (storages->restore.phase == RESTORE_INCOMPLETE)
         return "LOADING a restore has deleted the data and has not finished: run hamok restore "
                "FILE";
+    if (storages->restore.phase == RESTORE_LOADED)
+        return "LOADING a restore waits for the other shards: let hamok restore FILE finish, or "
+               "repeat it";
     if (storages->source.phase == SOURCE_LOADING) return REPLY_LOADING_SOURCE;
     if (!storages->source.is_incomplete) return NULL;
     return "LOADING a full sync has deleted the data and has not finished: see source_error in "
@@ -102,6 +105,8 @@ const char *storages_incomplete_error(const struct storages *storages) {
 const char *storages_read_only_error(const struct storages *storages) {
     if (LIKELY(!storages_is_read_only(storages))) return NULL;
     if (source_is_followed(&storages->source)) return REPLY_READ_ONLY;
+    if (storages->restore.phase == RESTORE_HELD)
+        return "READONLY writes are paused: let hamok restore FILE finish, or repeat it";
     if (storages->restore.phase != RESTORE_PAUSED) return storages_incomplete_error(storages);
     return "READONLY writes are paused: wait for hamok restore FILE to finish, or send RAFT "
            "RESTORE CANCEL to the leader";

@@ -626,7 +626,9 @@ Test(restore, excludes_following_and_cluster_mode) {
     expect_start(answer(admin), "-ERR the restore has not begun", "behind REPLICAOF");
     EXPECT(admin, "RAFT RESTORE BEGIN 1", "-ERR the cluster follows a Redis");
     EXPECT(user, "RAFT REPLICAOF NO ONE FORCE\r\nRAFT SET cluster-enabled 1", "+OK\r\n+OK\r\n+OK");
-    EXPECT(admin, "RAFT RESTORE BEGIN 1", "-ERR RAFT RESTORE is not available in cluster mode");
+    replica_box_lower_level(&box.replicas, LEVEL_OF_SHARD_RESTORE - 1);
+    EXPECT(admin, "RAFT RESTORE BEGIN 1", "-ERR this restore needs a newer version on all nodes");
+    EXPECT(admin, "RAFT RESTORE PAUSE", "-ERR this restore needs a newer version on all nodes");
 }
 
 /* --- the log ---------------------------------------------------------------------------------- */
@@ -676,7 +678,13 @@ Test(restore, is_malformed_in_an_older_log) {
 }
 
 Test(restore, loads_only_a_valid_state) {
-    struct restore_state state = {RESTORE_INCOMPLETE, RESTORE_FAILED, 7, 8, 9, "why"}, loaded;
+    struct restore_state state = {.phase = RESTORE_INCOMPLETE,
+                                  .result = RESTORE_FAILED,
+                                  .id = 7,
+                                  .loaded_bytes = 8,
+                                  .total_bytes = 9,
+                                  .error = "why"},
+                         loaded;
     struct buffer stored = {0};
     restore_state_save(&state, &stored);
     cr_expect(restore_state_load(&loaded, buffer_bytes(&stored)));

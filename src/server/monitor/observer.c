@@ -80,7 +80,7 @@ static bool is_of_script(const struct replica_observed *observed) {
 
 static bool may_change_with_shards(const struct replica_observed *observed) {
     const struct command *command = observed->command;
-    return is_of_script(observed) ||
+    return is_of_script(observed) || (command->module != 0 && precheck_needs_one_shard(command)) ||
            (command->keys.last < 0 && observed->count > 1 + (uint32_t)command->keys.step &&
             split_command_of(command) != NULL);
 }

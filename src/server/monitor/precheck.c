@@ -231,11 +231,18 @@ static bool sets_shared_directive(const struct slot_request *request) {
     return false;
 }
 
+bool precheck_needs_one_shard(const struct command *command) {
+    return command->scope == SCOPE_REFUSED &&
+           (strncmp(command->name, "ts.", 3) == 0 || is_named(command, "save") ||
+            is_named(command, "bgsave"));
+}
+
 /* The port runs these on all shards, which it cannot do in a transaction or script. */
 static bool concerns_all_shards(const struct slot_request *request, const struct bytes *key) {
     const struct command *command = request->command;
     if (command->changes_catalog != NULL)
         return command->changes_catalog(request->args, request->count);
+    if (precheck_needs_one_shard(command)) return true;
     /* CONFIG SET, ACL SETUSER and ACL LOAD change the catalog through another command. */
     if (is_named(command, "config|set")) return sets_shared_directive(request);
     static const char *const names[] = {"acl|setuser", "acl|load", "script|exists", "script|flush",
@@ -310,6 +317,7 @@ void precheck_ran(struct precheck *precheck, const struct precheck_rules *rules,
     precheck->checked++;
     if ((command->flags & COMMAND_SCRIPTED) != 0) return;
     struct unit unit = {0};
+    if (precheck_needs_one_shard(command)) note_problem(&unit, PRECHECK_ALL_SHARDS, command);
     bool splits = split_command_of(command) != NULL;
     add_command(precheck, &unit, rules, &request, splits ? PRECHECK_SPLIT : PRECHECK_CROSSSLOT);
     count_unit(precheck, &unit, command);

@@ -47,6 +47,9 @@ struct precheck_rules {
     const struct storages_settings *settings;
 };
 
+/* Whether a standalone port refuses it with several shards, as it does BGSAVE and TS.MRANGE. */
+bool precheck_needs_one_shard(const struct command *command);
+
 /* These three mirror the calls of struct replica_observer. */
 void precheck_script_begins(struct precheck *precheck, const struct replica_observed *observed);
 void precheck_ran(struct precheck *precheck, const struct precheck_rules *rules,

@@ -45,6 +45,8 @@ PRECHECK_CASES = (
      "command=exec,reason=databases,count=1,in=spublish"),
     (["MULTI", "GET a", "UNSUBSCRIBE c", "EXEC"], 'command=exec,reason=all-shards,count=1,in=unsubscribe,key="a"'),
     (["MULTI", "GET a", "SELECT 1", "GET a", "EXEC"], 'command=exec,reason=databases,count=1,in=get,key="a"'),
+    (["SAVE"], "command=save,reason=all-shards,count=1"),
+    (["TS.QUERYINDEX a=b"], "command=ts.queryindex,reason=all-shards,count=1"),
     (["MOVE none 1"], "command=move,reason=databases,count=1"),
     (["SELECT 1", "COPY none b DB 0"], "command=copy,reason=databases,count=1"),
     (["SORT l BY w*"], 'command=sort,reason=pattern,count=1,key="l",other="w*"'),

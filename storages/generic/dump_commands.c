@@ -2,6 +2,7 @@
  * sealed (rdb_dump.h). */
 #include "storages/generic/dump_commands.h"
 
+#include "storages/core/cluster/slot_rules.h"
 #include "storages/core/command/module_table.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/changes.h"
@@ -13,6 +14,7 @@
 #include "storages/core/rdb/rdb_codec.h"
 #include "storages/core/rdb/rdb_dump.h"
 #include "storages/core/rdb/rdb_format.h"
+#include "storages/core/slots/key_slot.h"
 #include "storages/generic/enabled_modules.h"
 #include "storages/generic/restore_effect.h"
 
@@ -40,7 +42,7 @@ static void run_dump(struct command_call *call) {
 }
 
 struct restoring {
-    bool replaces, is_date;
+    bool replaces, is_date, fills_vacancy;
     int64_t idle_s, frequency; /* -1: not told */
 };
 
@@ -65,11 +67,22 @@ static bool parse_options(struct command_call *call, struct restoring *restoring
             if (!command_integer(call, ++at, &restoring->frequency)) return false;
             if (restoring->frequency < 0 || restoring->frequency > 255)
                 return refuse(call, "ERR Invalid FREQ value, must be >= 0 and <= 255");
+        } else if (!has_value && command_has_level(call, LEVEL_OF_VACANT_KEYS) &&
+                   slot_rules_fills_vacancy(call->command, call->args, call->count)) {
+            restoring->fills_vacancy = true;
         } else {
             return refuse(call, REPLY_SYNTAX_ERROR);
         }
     }
     return true;
+}
+
+/* A slot that is served may have newer keys. */
+static bool may_fill_vacancy(struct command_call *call) {
+    const struct shard_state *shards = call->storages->shards;
+    if (!shard_state_holds(shards, call->db == 0 ? key_slot(call->args[1]) : WHOLE_DATABASES_SLOT))
+        return refuse(call, "ERR the key's slot is not vacant");
+    return !shards->claims.is_discarding || refuse(call, REPLY_STILL_DISCARDING);
 }
 
 /* 0: none. */
@@ -159,6 +172,7 @@ static void run_restore(struct command_call *call) {
     struct deadline deadline;
     struct bytes key = call->args[1], dump = call->args[3];
     if (!parse_options(call, &restoring)) return;
+    if (restoring.fills_vacancy && !may_fill_vacancy(call)) return;
     if (!restoring.replaces && keyspace_find(call, key) != NULL) {
         reply_error(call->reply, "BUSYKEY Target key name already exists.");
         return;

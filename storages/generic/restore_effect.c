@@ -1,6 +1,7 @@
 /* restore_effect.c: see restore_effect.h. */
 #include "storages/generic/restore_effect.h"
 
+#include "storages/core/cluster/slot_rules.h"
 #include "storages/core/keyspace/changes.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/work.h"
@@ -30,13 +31,14 @@ static void emit_restore(struct command_call *call, const struct item *item) {
     struct buffer payload = {0};
     work_add(call->storages, cost_of_dump(call->storages, item));
     rdb_effect_payload(call->storages, item, &payload);
-    struct effects *effects = effect_open(call, (uint64_t)call->count + adds_absttl);
+    uint32_t count = call->count - slot_rules_fills_vacancy(call->command, call->args, call->count);
+    struct effects *effects = effect_open(call, (uint64_t)count + adds_absttl);
     effect_add(effects, BYTES("restore"));
     effect_add(effects, call->args[1]);
     effect_add_integer(effects,
                        deadline.at_ms < 0 ? 0 : effect_expiry_ms(call->storages, deadline));
     effect_add(effects, buffer_bytes(&payload));
-    effect_add_all(effects, call->args + 4, call->count - 4);
+    effect_add_all(effects, call->args + 4, count - 4);
     if (adds_absttl) effect_add(effects, BYTES("ABSTTL"));
     buffer_clear(&payload);
 }

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "storages/core/cluster/shard_planted.h"
+#include "storages/core/cluster/slot_rules.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/whole_databases.h"
@@ -182,6 +183,14 @@ static bool shrink_claim(struct storages *storages, const struct claim_request *
     return true;
 }
 
+/* DISCARD NONE on a shard deletes what RESTORE has put into the vacant slots that it holds. */
+static bool clears_vacancy(const struct storages *storages, const struct claim_request *request) {
+    const struct shard_state *state = storages->shards;
+    return storages->level >= LEVEL_OF_VACANT_KEYS && state != NULL && !state->claims.is_joining &&
+           state->claims.vacant_count > 0 && state->claims.claimed_count == 0 &&
+           request->flags == CLAIM_DISCARD && memchr(request->slots, true, SLOT_COUNT) == NULL;
+}
+
 static void form_cluster(struct storages *storages, const struct claim_request *request) {
     struct shard_state *state = shard_state_create(&request->cluster, &request->self);
     shards_assign(state, (struct slot_range){0, SLOT_COUNT - 1}, SHARD_SELF, EPOCH_FIRST);
@@ -204,6 +213,7 @@ static void await_cluster(struct storages *storages, const struct claim_request 
 static bool claim(struct storages *storages, struct claim_request *request, struct buffer *error) {
     const struct shard_state *state = storages->shards;
     if (request->flags & CLAIM_INITIAL) return claim_at_bootstrap(storages, request, error);
+    if (clears_vacancy(storages, request)) return storages->shards->claims.is_discarding = true;
     if (state != NULL && !state->claims.is_joining) return shrink_claim(storages, request, error);
     if (request->flags & CLAIM_SAME_SLOTS) {
         if (state == NULL) {
@@ -248,6 +258,8 @@ static bool may_open(struct command_call *call, uint32_t slot, bool is_moving) {
         reply_error_format(call->reply, "ERR Slot %u is already busy", slot);
     else if (is_moving)
         reply_error_format(call->reply, "ERR Slot %u is being claimed by another shard", slot);
+    else if (state->claims.is_discarding)
+        reply_error(call->reply, REPLY_STILL_DISCARDING);
     else if (state->owners[slot] == SHARD_SELF)
         return true;
     else if (state->owners[slot] != SHARD_NOBODY &&

@@ -40,6 +40,12 @@ bool answer_line_address(struct bytes line, struct address *address) {
     return address_make(address, host, text_number(text_part(line, "port")));
 }
 
+bool answer_next_address(struct bytes *list, struct address *address) {
+    for (struct bytes item; text_split(list, ' ', &item);)
+        if (address_parse(address, item, DEFAULT_PORT)) return true;
+    return false;
+}
+
 bool answer_next_cluster_node(struct bytes *lines, struct address *address, struct bytes *master) {
     struct bytes line, id, ports, endpoint, flags;
     while (text_split(lines, '\n', &line)) {
@@ -95,8 +101,12 @@ void answer_list_routes(const struct answer *answer, struct buffer *addresses) {
     while (has_peers && text_next_numbered(&rest, "raft_node", &line))
         if (answer_line_address(line, &address)) add_route(answer, address, addresses);
     rest = buffer_bytes(&answer->info);
-    while (text_next_numbered(&rest, "shard", &line))
+    while (text_next_numbered(&rest, "shard", &line)) {
         if (answer_line_address(line, &address)) add_route(answer, address, addresses);
+        for (struct bytes list = text_part(line, "addresses");
+             answer_next_address(&list, &address);)
+            add_route(answer, address, addresses);
+    }
     rest = buffer_bytes(&answer->cluster_nodes);
     while (answer_next_cluster_node(&rest, &address, &line))
         add_route(answer, address, addresses);

@@ -48,6 +48,8 @@ struct bytes answer_group(const struct answer *answer);
 bool answer_line_address(struct bytes line, struct address *address) MUST_USE;
 /* The address under which the other members know this node, or else the one that we have asked. */
 struct address answer_own_address(const struct answer *answer);
+/* Advances the part `addresses` of a line shardN, which 0.24 lacks, to the next data node. */
+bool answer_next_address(struct bytes *list, struct address *address);
 /* Advances `lines` of CLUSTER NODES to the next node. `master` is the same for all of a shard. */
 bool answer_next_cluster_node(struct bytes *lines, struct address *address, struct bytes *master);
 

@@ -241,10 +241,8 @@ static void add_group(struct view *view, const struct answer *reporter, struct b
     shard->serves = answer_has(reporter, "raft_participates", "1") && 2 * down < voters;
 }
 
-/* A shard of which no node has answered, as another shard knows it. */
-static void add_silent_shard(struct view *view, const struct answer *home, struct bytes line) {
-    struct shard *shard = add_shard(view, NULL, line);
-    shard->serves = text_is(text_part(line, "reachable"), "1");
+/* For a line without `addresses`. A standalone port has no CLUSTER NODES, and names one node. */
+static void add_announced_nodes(struct view *view, const struct answer *home, struct bytes line) {
     struct address first, address;
     if (!answer_line_address(line, &first)) first = (struct address){.host = "unknown"};
     struct bytes rest = buffer_bytes(&home->cluster_nodes), master, wanted = {0};
@@ -255,6 +253,16 @@ static void add_silent_shard(struct view *view, const struct answer *home, struc
     while (wanted.size > 0 && answer_next_cluster_node(&rest, &address, &master))
         if (bytes_equal(master, wanted) && !address_equal(&address, &first))
             add_node(view, &address, answer_at(view, home, address), 0);
+}
+
+/* A shard of which no node has answered, as another shard knows it. */
+static void add_silent_shard(struct view *view, const struct answer *home, struct bytes line) {
+    struct shard *shard = add_shard(view, NULL, line);
+    shard->serves = text_is(text_part(line, "reachable"), "1");
+    struct bytes list = text_part(line, "addresses");
+    for (struct address address; answer_next_address(&list, &address);)
+        add_node(view, &address, answer_at(view, home, address), 0);
+    if (shard->count == 0) add_announced_nodes(view, home, line);
     for (size_t i = shard->first; i < view->node_count && !shard->serves; i++)
         if (view->nodes[i].answer == NULL && view->nodes[i].failure < FAILURE_REFUSED)
             view->nodes[i].state = NODE_DOWN;

@@ -104,7 +104,15 @@ static struct unit_return check_split(const struct shard_state *shards,
     return returned;
 }
 
-/* A vacant slot counts as its holder's, and as empty. */
+/* Whether the range has a vacant slot that was served before, whose keys may still return. */
+static bool has_lost_slots(const struct shard_state *shards, struct slot_range range) {
+    for (uint32_t slot = range.first; shards->claims.vacant_count > 0 && slot <= range.last; slot++)
+        if (shard_state_holds(shards, (uint16_t)slot) && shards->epochs[slot] > EPOCH_FIRST)
+            return true;
+    return false;
+}
+
+/* Any other vacant slot counts as its holder's, and as empty. */
 static struct unit_return check_all_keys(const struct replica *replica, struct request request,
                                          bool writes) {
     const struct shard_state *shards = storages_shards(replica->storages);
@@ -115,6 +123,10 @@ static struct unit_return check_all_keys(const struct replica *replica, struct r
     if (shards->owners[slot] != SHARD_SELF) return return_not_owned(shards, slot);
     if (!cluster_flush_is_applied(shards, part.flush))
         return (struct unit_return){.reason = RETURN_OTHER_CATALOG};
+    bool is_of_flush = request.command->place != COMMAND_READ || part.flush.epoch != 0;
+    if (!is_of_flush && has_lost_slots(shards, part.range) &&
+        storages_level(replica->storages) >= LEVEL_OF_VACANT_KEYS)
+        return (struct unit_return){.reason = RETURN_NO_OWNER};
     bool is_frozen = writes && shards->statuses[slot] == SLOT_FROZEN;
     return (struct unit_return){.reason = is_frozen ? RETURN_FROZEN : RETURN_NONE};
 }
@@ -122,7 +134,7 @@ static struct unit_return check_all_keys(const struct replica *replica, struct r
 /* What is known of a unit after some of its records. */
 struct unit_facts {
     struct slot_scope scope;
-    bool writes, breaks_slot_rules;
+    bool writes, breaks_slot_rules, fills_vacancy;
     struct unit_return returned;
 };
 
@@ -143,6 +155,9 @@ static void check_request(const struct replica *replica, const struct request *r
             .command = command, .args = request->args, .count = request->count, .db = request->db};
         facts->breaks_slot_rules = slot_rules_check(storages_settings(replica->storages), &checked,
                                                     &facts->scope) != SLOT_ALLOWED;
+        facts->fills_vacancy = !request->in_group &&
+                               slot_rules_fills_vacancy(command, request->args, request->count) &&
+                               storages_level(replica->storages) >= LEVEL_OF_VACANT_KEYS;
     }
 }
 
@@ -174,7 +189,9 @@ struct unit_return unit_check(const struct replica *replica, const struct remote
     *has_valid_slots = !facts.breaks_slot_rules;
     if (facts.returned.reason != RETURN_NONE || facts.breaks_slot_rules || !facts.scope.has_slot)
         return facts.returned;
-    return check_slot(storages_shards(replica->storages), facts.scope.slot, facts.writes);
+    const struct shard_state *shards = storages_shards(replica->storages);
+    if (facts.fills_vacancy && shard_state_holds(shards, facts.scope.slot)) return facts.returned;
+    return check_slot(shards, facts.scope.slot, facts.writes);
 }
 
 /* --- the leader ------------------------------------------------------------------------------- */

@@ -177,10 +177,8 @@ void shards_tend(struct replica *replica) {
     links->due_us = replica->now.now_us + replica->config.shards.retry_us / 2;
     end_subscribers_if_lost(replica, state);
     if (!shards_are_led(replica)) return;
-    if (state->claims.is_joining) {
-        joining_tend(replica);
-        return;
-    }
+    joining_tend(replica);
+    if (state->claims.is_joining) return;
     catalog_tend(replica);
     claiming_tend(replica);
     disputes_tend(replica);

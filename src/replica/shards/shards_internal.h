@@ -336,7 +336,7 @@ bool claiming_make_copy(struct replica *replica, const struct shard_step *step,
 /* NULL, or why this shard refuses a step of this range and size. */
 const char *claiming_check_step(struct replica *replica, struct slot_range range, uint64_t size);
 
-/* joining.c: in place of all other parts, while the group is joining */
+/* joining.c: deletes the keys that DISCARD has given up. No other part runs in a joining group. */
 void joining_tend(struct replica *replica);
 /* Its answer to a MEET. */
 const char *joining_refusal(struct replica *replica, const struct shard_id *asker);

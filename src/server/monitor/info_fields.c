@@ -1434,6 +1434,7 @@ static void end_shard_line(const struct info_facts *facts, uint8_t index, struct
 static void print_shards(const struct info_facts *facts, struct buffer *out) {
     const struct shard_state *state = facts->shard_state;
     shards_print_claims(&state->claims, false, out);
+    shards_print_held(state, out);
     buffer_append_format(out, "own_shard:id=%s,slots=%u", facts->shards.id,
                          facts->shards.slots[SHARD_SELF]);
     end_shard_line(facts, SHARD_SELF, out);
@@ -1444,6 +1445,7 @@ static void print_shards(const struct info_facts *facts, struct buffer *out) {
         buffer_append_format(out, "shard%u:id=%s,ip=%s,port=%u,nodes=%u,slots=%u,reachable=%d",
                              count++, shard.id, shard.host, shard.port, shard.nodes,
                              facts->shards.slots[index], !state->records[index].is_unreachable);
+        shards_print_addresses(&state->records[index], out);
         end_shard_line(facts, (uint8_t)index, out);
     }
 }

@@ -96,6 +96,25 @@ void shards_print_claims(const struct shard_claims *claims, bool has_numbers, st
         buffer_append_format(text, "cluster_claim_problem:%s\r\n", claims->problem);
 }
 
+void shards_print_held(const struct shard_state *state, struct buffer *text) {
+    bool held[SLOT_COUNT];
+    uint32_t count = 0;
+    for (uint32_t slot = 0; slot < SLOT_COUNT && state->claims.vacant_count > 0; slot++)
+        count += held[slot] = shard_state_holds(state, (uint16_t)slot);
+    print_slots("held", count, held, false, text);
+}
+
+void shards_print_addresses(const struct shard_record *record, struct buffer *text) {
+    struct shard_members members;
+    if (!shard_members_decode(buffer_bytes(&record->members), &members)) return;
+    for (uint32_t i = 0; i < members.count; i++) {
+        const struct shard_address *address = &members.at[i].address;
+        bool is_ipv6 = strchr(address->host, ':') != NULL;
+        buffer_append_format(text, "%s%s%s%s:%u", i == 0 ? ",addresses=" : " ", is_ipv6 ? "[" : "",
+                             address->host, is_ipv6 ? "]" : "", address->port);
+    }
+}
+
 void shards_print_info(const struct shard_map *map, struct buffer *text) {
     uint32_t assigned = 0, served = 0, nodes = 0, size = 0;
     uint64_t epoch = 0;

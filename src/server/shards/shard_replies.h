@@ -28,3 +28,7 @@ void shards_print_ranges(const struct shard_state *state, uint8_t owner, struct 
 /* Redis has none of these fields, and they are left out while they do not apply. INFO omits the
  * numbers, because exporters make a metric of each one in both INFO and CLUSTER INFO. */
 void shards_print_claims(const struct shard_claims *claims, bool has_numbers, struct buffer *text);
+/* For INFO: the line of the vacant slots that this shard holds, if it holds any. */
+void shards_print_held(const struct shard_state *state, struct buffer *text);
+/* For INFO: the part `addresses` of another shard's line, with the comma before it. */
+void shards_print_addresses(const struct shard_record *record, struct buffer *text);

@@ -45,8 +45,8 @@ void shard_claims_update(struct shard_claims *claims) {
 
 bool shard_claims_are_used(const struct shard_claims *claims, uint32_t record_count) {
     const struct slot_range all = {0, SLOT_COUNT - 1};
-    return claims->is_joining || claims->backup != 0 || slot_mask_has_any(claims->vacant, all) ||
-           slot_mask_has_any(claims->claimed, all) ||
+    return claims->is_joining || claims->is_discarding || claims->backup != 0 ||
+           slot_mask_has_any(claims->vacant, all) || slot_mask_has_any(claims->claimed, all) ||
            memchr(claims->leaves_vacant, true, record_count) != NULL;
 }
 

@@ -20,7 +20,7 @@ struct shard_claims {
     /* The group is in no cluster yet. It has only its own record, and knows no slot's owner. */
     bool is_joining;
     bool accepts_any_backup; /* while joining: CLUSTER CLAIMSLOTS FORCE */
-    bool is_discarding;      /* while joining: the keys outside of the claim are being deleted */
+    bool is_discarding;      /* the keys that it neither serves nor claims are being deleted */
     /* Equal in all files of one backup; 0: none. While joining it is that of this group's file,
      * and afterwards that of the first shard's. */
     uint64_t backup;

@@ -163,6 +163,11 @@ static inline bool shard_state_stores(const struct shard_state *state, uint16_t 
     return shard_state_owns(state, slot) || state->claims.claimed[slot];
 }
 
+/* Whether the slot is vacant, and this shard is its holder. NULL is allowed. */
+static inline bool shard_state_holds(const struct shard_state *state, uint16_t slot) {
+    return state != NULL && state->owners[slot] == SHARD_SELF && state->claims.vacant[slot];
+}
+
 /* The owner of slot 0 decides for the whole cluster: its catalog, its cuts and its balancing. */
 static inline bool shard_state_is_home(const struct shard_state *state) {
     return state->owners[0] == SHARD_SELF;

@@ -78,12 +78,20 @@ static bool is_exempt(const struct storages_settings *settings, const struct com
            strcmp(command->name, "sunsubscribe") == 0;
 }
 
+bool slot_rules_fills_vacancy(const struct command *command, const struct bytes *args,
+                              uint32_t count) {
+    return count > 4 && bytes_equal_ignoring_case(args[count - 1], BYTES("vacant")) &&
+           strcmp(command->name, "restore") == 0;
+}
+
 static enum slot_verdict enter_slot(const struct slot_request *request, struct slot_scope *scope,
                                     uint16_t slot) {
     if (scope->has_slot && scope->slot != slot) return SLOT_OUTSIDE_SCOPE;
     scope->has_slot = true;
     scope->slot = slot;
-    bool is_owned = request->shards == NULL || shard_state_owns(request->shards, slot);
+    bool is_owned = request->shards == NULL || shard_state_owns(request->shards, slot) ||
+                    (shard_state_holds(request->shards, slot) &&
+                     slot_rules_fills_vacancy(request->command, request->args, request->count));
     return is_owned ? SLOT_ALLOWED : SLOT_NOT_OWNED;
 }
 

@@ -49,6 +49,10 @@ enum slot_verdict slot_rules_check(const struct storages_settings *settings,
  * does. Pub/sub and changes of the catalog, such as FUNCTION LOAD, do not. */
 bool slot_rules_uses_database(const struct slot_request *request);
 
+/* Whether it is RESTORE with VACANT, which runs on the shard that holds its vacant slot. */
+bool slot_rules_fills_vacancy(const struct command *command, const struct bytes *args,
+                              uint32_t count);
+
 /* The error for a client; NULL for SLOT_ALLOWED. Not for SLOT_NOT_OWNED. */
 const char *slot_verdict_text(enum slot_verdict verdict);
 
@@ -63,6 +67,7 @@ const char *slot_redirection_to(struct shard_member node, uint16_t slot,
                                 char room[static SLOT_REDIRECTION_SIZE]);
 
 #define REPLY_SLOT_IS_MOVING "TRYAGAIN The slot is being migrated: not executed"
+#define REPLY_STILL_DISCARDING "TRYAGAIN The keys of the vacant slots are being deleted"
 
 #define REPLY_SELECT_IN_CLUSTER "ERR SELECT is not allowed in cluster mode"
 #define REPLY_REPLICAOF_IN_CLUSTER "ERR REPLICAOF not allowed in cluster mode."

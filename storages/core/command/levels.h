@@ -119,6 +119,7 @@ enum storages_level {
     LEVEL_OF_BOUNDED_VSIM = 25,    /* VSIM indexes lists, has a time limit, and a bounded reply */
     LEVEL_OF_SHARD_RESTORE = 25,   /* RAFT RESTORE in cluster mode, and its steps from PAUSE on */
     LEVEL_OF_LOCAL_COMMANDS = 25,  /* rules and scripts know those of note_local_commands() */
+    LEVEL_OF_VACANT_KEYS = 25,     /* RESTORE VACANT fills the slots of a lost shard */
     /* The level of the last release. No older node can connect, and no node serves or proposes
      * commands below it, so only the apply and the readers of files check lower levels. */
     LEVEL_FLOOR = 24,

@@ -304,10 +304,13 @@ Test(all_keys, a_flush_spares_a_group_that_joins_and_keys_that_are_unclaimed) {
     buffer_clear(&request);
     shard_box_replica(&box, A)->config.shards.step_timeout_us = 0; /* No step can succeed. */
     EXPECT(shard_box_meet(&box, D, A), "+OK");
-    EXPECT(ask(B, "SET " ON_B "k 1\r\nKEYS *\r\nFLUSHALL\r\nDBSIZE"), "+OK *1 $4 {c}k +OK :0");
+    EXPECT(ask(B, "SET " ON_B "k 1\r\nFLUSHALL\r\nGET " ON_B "k"), "+OK +OK $-1");
+    for (const char *const *read = (const char *[]){"KEYS *", "DBSIZE", NULL}; *read != NULL;
+         read++)
+        cr_expect_not_null(strstr(ask(B, *read), "-CLUSTERDOWN"), "%s omits lost slots", *read);
     shard_box_replica(&box, A)->config.shards.step_timeout_us = 2 * SECOND;
     AWAIT(shard_box_state(&box, D)->claims.claimed_count == 0);
-    EXPECT(ask(B, "KEYS *"), "*1 $6 {a}own");
+    EXPECT(ask(B, "GET " ON_C "own"), "$1 1");
 }
 
 /* --- scripts ---------------------------------------------------------------------------------- */

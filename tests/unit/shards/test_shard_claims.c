@@ -2,6 +2,7 @@
  * c and a are in the slots 3300, 7365 and 15495. */
 #include "src/replica/shards/shards_internal.h"
 #include "storages/core/keyspace/storages.h"
+#include "storages/core/rdb/rdb_dump.h"
 #include "storages/core/structures/settings.h"
 #include "storages/generic/eviction.h"
 #include "storages/shards/claim_commands.h"
@@ -89,6 +90,66 @@ Test(claims, groups_with_one_list_form_a_cluster_despite_lost_messages) {
     EXPECT(get(B, "b"), "$1 B");
     EXPECT(get(C, "c"), "$1 C");
     AWAIT(claims_of(A)->vacant_count + claims_of(C)->vacant_count == 0);
+    shard_box_end(&box);
+}
+
+static const char *fill(uint32_t group, const char *key, const char *option) {
+    struct buffer payload = {0};
+    buffer_append_bytes(&payload, BYTES("\0\1R"));
+    dump_seal(&payload);
+    const char *reply = SHARD_BOX_CALL(&box, group, BYTES("RESTORE"), bytes_of_text(key),
+                                       BYTES("0"), buffer_bytes(&payload), bytes_of_text(option));
+    buffer_clear(&payload);
+    return reply;
+}
+
+static const char *open_slots(uint32_t group, struct slot_range range) {
+    bool slots[SLOT_COUNT] = {false};
+    struct buffer mask = {0};
+    memset(&slots[range.first], true, range.last + 1u - range.first);
+    slot_mask_put(slots, &mask);
+    const char *reply = run_shards(group, "OPEN", buffer_bytes(&mask));
+    buffer_clear(&mask);
+    return reply;
+}
+
+/* B is lost, and A holds its slots. */
+static void begin_with_vacancy(uint32_t count) {
+    shard_box_begin(&box, count, 3);
+    claim(A, "b", low, CLAIM_FIRST);
+    claim(B, "c", (struct slot_range){middle.first, high.last}, 0);
+    join(B);
+    AWAIT(claims_of(A)->vacant_count + claims_of(B)->claimed_count == 0);
+    vacate(A, B);
+    AWAIT(claims_of(A)->vacant_count > 0);
+}
+
+Test(claims, restored_keys_appear_when_their_slots_open) {
+    begin_with_vacancy(2);
+    EXPECT(fill(A, "b", "VACANT"), "-ERR the key's slot is not vacant");
+    EXPECT(fill(A, "c", "REPLACE"), NOT_SERVED);
+    EXPECT(fill(A, "a", "VACANT"), "+OK");
+    struct buffer discard = {0};
+    claim_request_write(&(struct claim_request){.flags = CLAIM_DISCARD}, &discard);
+    EXPECT(run_shards(A, "CLAIM", buffer_bytes(&discard)), "+OK");
+    buffer_clear(&discard);
+    AWAIT(strcmp(fill(A, "c", "VACANT"), "+OK") == 0);
+    EXPECT(get(A, "c"), NOT_SERVED);
+    EXPECT(open_slots(A, (struct slot_range){middle.first, high.last}), "+OK");
+    EXPECT(get(A, "a"), "$-1");
+    EXPECT(get(A, "b"), "$1 A");
+    EXPECT(get(A, "c"), "$1 R");
+    shard_box_end(&box);
+}
+
+Test(claims, a_claim_replaces_the_keys_of_an_unfinished_restore) {
+    begin_with_vacancy(3);
+    EXPECT(fill(A, "c", "VACANT"), "+OK");
+    claim(C, "c", middle, 0);
+    join(C);
+    AWAIT(claims_of(C)->claimed_count == 0);
+    EXPECT(get(C, "c"), "$1 C");
+    AWAIT(strcmp(SHARD_BOX_CALL(&box, A, BYTES("DBSIZE")), ":1") == 0);
     shard_box_end(&box);
 }
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "src/replica/shards/shards.h"
+#include "src/replica/shards/shards_internal.h"
 #include "storages/core/cluster/shard_planted.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
@@ -19,6 +19,7 @@ struct claimer {
     struct slot_range claim;
     const char *action; /* of replica_join_poll(), until the operator sends it */
     struct buffer argument;
+    struct shard_address addresses[GROUPS_MAX]; /* a change would end the running round */
     /* What it has committed: */
     uint64_t applied;
     bool has_state, is_member, is_waiting;
@@ -191,13 +192,14 @@ static bool do_all_claim(const struct coordinator *coordinator) {
 
 void claims_poll(struct world *world, struct node *node) {
     struct claimer *own = claimer_of(world);
-    struct shard_address addresses[GROUPS_MAX];
     if (own->action != NULL) return;
-    for (uint32_t group = 0; group < GROUPS_MAX; group++) {
+    const struct shard_links *links = node->replica->shard_links;
+    bool is_in_round = links != NULL && links->claiming.ticket != 0;
+    for (uint32_t group = 0; group < GROUPS_MAX && !is_in_round; group++) {
         struct world *other = &world->coordinator->groups[group];
-        addresses[group] = links_address_of(&other->nodes[world_any_data_node(other)]);
+        own->addresses[group] = links_address_of(&other->nodes[world_any_data_node(other)]);
     }
-    own->action = replica_join_poll(node->replica, addresses, GROUPS_MAX, &own->argument);
+    own->action = replica_join_poll(node->replica, own->addresses, GROUPS_MAX, &own->argument);
 }
 
 static bool join(struct world *world, struct buffer *out) {

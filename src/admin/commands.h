@@ -20,6 +20,7 @@
     X(rotate_secret) \
     X(follow) \
     X(cut_over) \
+    X(compare) \
     X(help)
 /* clang-format on */
 

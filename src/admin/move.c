@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "src/admin/core/text.h"
 #include "src/admin/rewrite.h"
+#include "src/admin/setup.h"
 #include "src/admin/survey.h"
 #include "src/admin/terminal.h"
 
@@ -137,9 +138,10 @@ static void note_signal(int number) {
 }
 
 void move_catch_signals(void) {
-    signal(SIGINT, note_signal);
-    signal(SIGTERM, note_signal);
-    signal(SIGHUP, note_signal);
+    const struct sigaction action = {.sa_handler = note_signal}; /* It also ends a question. */
+    sigaction(SIGINT, &action, NULL);
+    sigaction(SIGTERM, &action, NULL);
+    sigaction(SIGHUP, &action, NULL);
 }
 
 enum copy_state move_observe(struct move *move) {
@@ -285,14 +287,29 @@ static const char *forget_redis(const struct node *node, struct remote *remote) 
     return !is_done ? remote->error : file[0] != '\0' ? "in its masterauth-file" : NULL;
 }
 
+/* `hamok add` copies the login to a new machine, even to a witness. NULL unless it remains. */
+static const char *forget_on_witness(const struct move *move, const struct node *node) {
+    if (node->answer == NULL) return NULL;
+    struct remote remote = {.endpoint = target_endpoint(move->target, &node->answer->address)};
+    const char *password = remote_setting(&remote, "masterauth");
+    const char *error =
+        password == NULL || password[0] == '\0' ? NULL : forget_redis(node, &remote);
+    remote_clear(&remote);
+    return error;
+}
+
 /* Unlike rewrite_all(), it needs no witness. */
 const char *move_clear_link(const struct move *move) {
+    for (const char *const *name = WORDS("masterauth", "masteruser", "replica-announced");
+         move->target->setup != NULL && *name != NULL; name++)
+        setup_unset(move->target->setup, *name);
     const char *failures = "";
     struct remote *remote = move->nodes;
     for (size_t i = 0; i < move->view.node_count; i++) {
         const struct node *node = &move->view.nodes[i];
-        if (node->is_witness) continue;
-        const char *error = node->answer == NULL ? node->error : forget_redis(node, remote++);
+        const char *error = node->is_witness       ? forget_on_witness(move, node)
+                            : node->answer == NULL ? node->error
+                                                   : forget_redis(node, remote++);
         if (error != NULL) failures = formatted("%s %s (%s)", failures, node->name, error);
     }
     return failures;

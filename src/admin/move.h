@@ -62,5 +62,6 @@ void move_check_link(const struct move *move, const struct node *node);
 /* Gives it those settings. rewrite.h stores the items of move_link_settings(). */
 void move_set_link(const struct move *move, const struct node *node);
 const char *const *move_link_settings(const struct move *move);
-/* Removes the login from all data nodes and their files. Returns those that have failed. */
+/* Removes the login from the nodes, their files and the set-up. Returns the nodes that have failed.
+ */
 const char *move_clear_link(const struct move *move);

@@ -2,6 +2,7 @@
 #include "src/admin/setup.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -235,6 +236,12 @@ void setup_unset(const char *setup, const char *name) {
     drop_lines(common_path(setup), name);
     for (const char *const *host = list_hosts(setup); *host != NULL; host++)
         drop_lines(copy_path(setup, *host), name);
+    for (const char *const *path = file_list(formatted("%s/removed_machines", setup), "*");
+         *path != NULL; path++)
+        drop_lines(fnmatch("*.conf.+([0-9])", *path, FNM_EXTMATCH) == 0
+                       ? *path
+                       : formatted("%s/hamok.conf", *path),
+                   name);
 }
 
 struct bytes setup_read_lines(const char *setup, const char *host) {

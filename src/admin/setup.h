@@ -24,7 +24,7 @@ void setup_find_outdated(const char *setup, struct view *view);
 void setup_check_writable(const char *setup);
 /* Sets a directive in common.conf, and in the hamok.conf of each machine that it concerns. */
 void setup_set(const char *setup, const char *name, const char *value, bool skips_witnesses);
-/* Removes it from all of these files. */
+/* Removes it from all of these files, and from those of removed machines. */
 void setup_unset(const char *setup, const char *name);
 /* A machine's hamok.conf as a text for config_edit.h, and its replacement. */
 struct bytes setup_read_lines(const char *setup, const char *host);

@@ -96,18 +96,31 @@ void misuse(const char *next, const char *format, ...) {
     end(2, cause, next);
 }
 
-void confirm(bool has_yes, const char *question) {
-    if (has_yes) return;
-    FILE *terminal = isatty(STDERR_FILENO) ? fopen("/dev/tty", "re") : NULL;
-    if (terminal == NULL)
-        fail("to agree, repeat the command with --yes", "there is no terminal to ask: %s",
-             question);
+static FILE *open_terminal(void) {
+    return isatty(STDERR_FILENO) ? fopen("/dev/tty", "re") : NULL;
+}
+
+static bool ask_and_close(FILE *terminal, const char *question) {
     print(stderr, "", question, " [y/N] ");
     char reply[64] = "";
     bool has_reply = fgets(reply, sizeof(reply), terminal) != NULL;
     fclose(terminal);
     struct bytes word = bytes_of(reply, strcspn(reply, "\n"));
-    if (!has_reply || !(bytes_equal_ignoring_case(word, BYTES("y")) ||
-                        bytes_equal_ignoring_case(word, BYTES("yes"))))
+    return has_reply && (bytes_equal_ignoring_case(word, BYTES("y")) ||
+                         bytes_equal_ignoring_case(word, BYTES("yes")));
+}
+
+void confirm(bool has_yes, const char *question) {
+    if (has_yes) return;
+    FILE *terminal = open_terminal();
+    if (terminal == NULL)
+        fail("to agree, repeat the command with --yes", "there is no terminal to ask: %s",
+             question);
+    if (!ask_and_close(terminal, question))
         fail("to go on, repeat the command and answer y", "cancelled");
+}
+
+bool offer(const char *question) {
+    FILE *terminal = open_terminal();
+    return terminal != NULL && ask_and_close(terminal, question);
 }

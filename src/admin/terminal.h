@@ -36,3 +36,5 @@ void terminal_use_old_name(const char *name);
 /* Returns if `has_yes`, or if the user agrees to the question. Otherwise it fails. The reply comes
  * from the terminal, so standard input may be a pipe. */
 void confirm(bool has_yes, const char *question);
+/* Whether the user agrees to the question. False without a terminal. */
+bool offer(const char *question);

@@ -1,6 +1,7 @@
 /* fuzz_admin.c: the input is a URL, and every reply of some nodes to `hamok status` (a vertical tab
  * separates the nodes), what `hamok restore` reads from hamok-server, and INFO of a Redis or
  * Sentinel. */
+#include "src/admin/core/acl_lines.h"
 #include "src/admin/core/copy.h"
 #include "src/admin/core/report.h"
 #include "src/admin/core/restore_barrier.h"
@@ -20,6 +21,16 @@ static void read_redis(struct bytes info, const struct address *source) {
     if (copy_find_master(info, "mymaster", &address)) CHECK(address.port != 0);
     copy_needs_discard(info, info, source);
     copy_state(info, info);
+    for (struct bytes rest = info, name; copy_next_module(&rest, &name);)
+        copy_module_name(name);
+    CHECK(copy_sync_seconds(info, info) >= 0);
+    /* The second half stands for the cluster's users. */
+    struct bytes ours = bytes_slice(info, info.size / 2, SIZE_MAX), rest = info, line;
+    for (int count = 0; count < 8 && text_split(&rest, '\n', &line); count++) {
+        acl_compare(bytes_slice(line, 0, 200), ours, BYTES("-keys"));
+        for (struct bytes rule; acl_next_rule(&line, &rule);)
+            CHECK(!acl_may_omit(rule, info) || rule.size < info.size);
+    }
 }
 
 /* Each part of the input is a shard's reply to RAFT RESTORE STATE. */

@@ -61,11 +61,14 @@ class SlowLink:
                 self.forwarders.append(threading.Thread(target=self.forward, args=pair, daemon=True))
                 self.forwarders[-1].start()
 
+    def edit(self, data):
+        return data
+
     def forward(self, source, sink):
         try:
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(PIECE_BYTES):
-                sink.sendall(data)
+                sink.sendall(self.edit(data))
                 now = time.monotonic()
                 self.free_at = max(self.free_at, now - 0.05) + len(data) / self.rate
                 self.bytes_left -= len(data)
@@ -76,6 +79,17 @@ class SlowLink:
             pass
         shut_down(sink)
         source.close()
+
+
+class VaddProxy(SlowLink):
+    """Through `address`, a Redis without vector sets reports its calls of SADD as calls of VADD."""
+
+    def __init__(self, redis):
+        self.address = "127.0.0.1", nodes.free_port([])
+        super().__init__(self.address[1], redis.address[1], float("inf"))
+
+    def edit(self, data):
+        return data.replace(b"cmdstat_sadd:", b"cmdstat_VADD:")
 
 
 def fill(members, megabytes):

@@ -1,5 +1,7 @@
 """Runs the manual's procedures for moving from Redis and back, and for connecting clients, as they are printed, on the
 output of hamok-init. As is usual, the old Redis has a password, but neither TLS nor users."""
+import concurrent.futures
+import json
 import subprocess
 
 import pytest
@@ -13,6 +15,7 @@ from package.sites import ENVIRONMENT, Site
 pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, pytest.mark.isolated("installed")]
 
 MIGRATE = "docs/start/migrate-from-redis.md"
+MIGRATE_CLUSTER = "docs/start/migrate-from-redis-cluster.md"
 BACK = "docs/start/go-back-to-redis.md"
 CLIENTS = "docs/start/client-libraries.md"
 REDIS = "REDISCLI_AUTH=PASSWORD redis-cli"
@@ -23,6 +26,25 @@ OLD_CLIENT = """import redis
 sentinel = redis.Sentinel([(f"{name}.example", 26379) for name in "bca"], socket_timeout=5)
 print(sentinel.master_for("mymaster", password="PASSWORD").incr("visits"))
 """
+# Adds numbers to sets as the user worker until Redis refuses, and prints those that were acknowledged.
+WRITER = """import itertools, sys, time, redis
+client = getattr(redis, sys.argv[1])(host="r.example", port=6379, username="worker", password="WORK")
+try:
+    for number in itertools.count():
+        client.sadd(f"set{number % 20}", number)
+        print(number, flush=True)
+        time.sleep(0.005)
+except redis.ResponseError as error:
+    assert "NOREPLICAS" in str(error)
+"""
+# Counts the acknowledged numbers that the cluster lacks.
+CHECKER = """import sys, redis
+client = getattr(redis, sys.argv[1])(host="a.example", port=int(sys.argv[2]), username="worker", password="WORK", ssl=True,
+                                     ssl_ca_certs="hamok-setup/ca.crt")
+found = {int(number) for index in range(20) for number in client.smembers(f"set{index}")}
+print(len(set(map(int, open("acknowledged"))) - found))
+"""
+OWN_LINES = "user worker on >WORK ~set* +@all -@admin\nnotify-keyspace-events Ex\nmaxmemory-policy volatile-lru\n"
 
 
 def start_unit(site, name, unit, configuration, *arguments):
@@ -36,9 +58,13 @@ def start_unit(site, name, unit, configuration, *arguments):
                                                  stdout=subprocess.DEVNULL, env=ENVIRONMENT)
 
 
-def start_primary(site, name):
-    start_unit(site, name, "redis-server", 'requirepass PASSWORD\nsave ""\nrepl-diskless-sync-delay 0\n')
+def start_redis(site, name, lines=""):
+    start_unit(site, name, "redis-server", 'requirepass PASSWORD\nsave ""\nrepl-diskless-sync-delay 0\n' + lines)
     await_fact(lambda: "NOAUTH" in site.machines[name].ask("PING"), "Redis starts")
+
+
+def start_primary(site, name, lines=""):
+    start_redis(site, name, lines)
     site.expect(name, f"{REDIS} {FILL}", "OK")
 
 
@@ -65,6 +91,12 @@ def run_with_second_terminal(site, steps):
             scope.on_exit(process.kill)
             run_printed(site, process.stdout)
         expect(process.returncode, 0, step.command)
+
+
+def start_printed(site):
+    run_printed(site, read_steps(site))
+    while site.starting:
+        check(site.starting.pop().await_ready(), "a node becomes ready")
 
 
 def read_steps(site):
@@ -144,9 +176,7 @@ def test_sentinel_to_new_machines(prepared):
     start_sentinel(site, "r", "r")
     init, *rest = Section(MIGRATE, "Move from Sentinel to new machines").steps()
     site.run([init])
-    run_printed(site, read_steps(site))
-    while site.starting:
-        check(site.starting.pop().await_ready(), "a node becomes ready")
+    start_printed(site)
     site.run(rest)
     site.expect("a", "hamok cli DBSIZE", "(integer) 20000")
     section = Section(CLIENTS, "Sentinel clients")
@@ -175,3 +205,103 @@ def test_sentinel_on_the_same_machines(prepared):
     site.kill("b")
     site.expect("a", "hamok cli -h a.example DBSIZE", "(integer) 20000")
     site.expect("a", "python3 client.py", "7")
+
+
+def start_writer(site, client):
+    system = site.machines["a"].system
+    system.write("session/writer.py", WRITER)
+    system.write("session/checker.py", CHECKER)
+    system.write("session/acknowledged", "")
+    writer = subprocess.Popen(site.arguments(site.machines["a"], f"exec python3 writer.py {client} >acknowledged"),
+                              env=ENVIRONMENT)
+    scope.on_exit(writer.kill)
+    await_fact(lambda: system.read("session/acknowledged"), "the writer works")
+    return writer
+
+
+def find_leader(site, member):
+    _, output = site.execute(site.machines["a"], f"env -u REDISCLI_AUTH hamok status --json -h {member}.example")
+    return next(node["machine"][0] for node in json.loads(output)["nodes"] if node["role"] == "leader")
+
+
+def cut_over_without_leader(site, step, member):
+    """Kills the leader of that member's group as soon as Redis is fenced, and repeats the command after its return."""
+    leader, source = find_leader(site, member), site.machines["r"]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        first = pool.submit(site.execute, site.machines["a"], step.command)
+        await_fact(lambda: first.done() or "1000000" in source.ask("-a", "PASSWORD", "CONFIG", "GET", "min-replicas-to-*"),
+                   "the fence")
+        site.kill(leader)
+        print(first.result())
+    site.systemctl(site.machines[leader], ["start", "hamok-server"])
+    site.run([step])
+
+
+def restart_all(site, names):
+    for name in names:
+        site.kill(name)
+    for name in names:
+        site.systemctl(site.machines[name], ["start", "--no-block", "hamok-server"])
+    site.expect("a", "hamok status --wait healthy", "...")
+
+
+def expect_stored(site, names, *lines):
+    for name in names:
+        site.expect(name, "! grep -rl PASSWORD /etc/hamok/hamok.conf /var/lib/hamok", "")
+        for line in ("user worker ", "notify-keyspace-events xE", "maxmemory-policy volatile-lru", *lines):
+            check(f"\n{line}" in site.machines[name].system.read("etc/hamok/hamok.conf"), f"{name} has stored {line}")
+    site.expect("a", "hamok backup /backup >/dev/null; ! grep -rlw PASSWORD hamok-setup /backup $(ls move-in.json 2>&-)", "")
+
+
+@pytest.mark.long
+def test_sentinel_under_load(prepared):
+    site = Site(prepared, "abcr")
+    start_primary(site, "r", OWN_LINES)
+    start_sentinel(site, "r", "r")
+    writer = start_writer(site, "Redis")
+    init, *steps, cut_over = Section(MIGRATE, "Move from Sentinel to new machines").steps()
+    site.run([init])
+    start_printed(site)
+    site.run(steps)
+    cut_over_without_leader(site, cut_over, "a")
+    check(writer.wait() == 0, "Redis has refused the writer")
+    site.exports.clear()
+    restart_all(site, "abc")
+    site.expect("a", "python3 checker.py Redis 6379", "0")
+    expect_stored(site, "abc")
+
+
+def start_redis_cluster(site):
+    for name, slots in (("r", "0 5000"), ("s", "5001 16383")):
+        start_redis(site, name, "cluster-enabled yes\n" + OWN_LINES)
+        site.expect(name, f"{REDIS} CLUSTER ADDSLOTSRANGE {slots}", "OK")
+    site.expect("r", f"{REDIS} CLUSTER MEET {site.machines['s'].address} 6379", "OK")
+    await_fact(lambda: all("cluster_state:ok" in site.machines[name].ask("-a", "PASSWORD", "CLUSTER", "INFO")
+                           for name in "rs"), "the Redis Cluster is up")
+
+
+@pytest.mark.long
+def test_redis_cluster_under_load(prepared):
+    site = Site(prepared, "abcdefgrs")
+    start_redis_cluster(site)
+    writer = start_writer(site, "RedisCluster")
+    site.follow(MIGRATE_CLUSTER, "Prepare")
+    start_printed(site)
+    export, follow = Section(MIGRATE_CLUSTER, "Start replicating").steps()
+    site.run([export])
+    site.exports[-1] = site.exports[-1].replace("hamok-setup", "/session/hamok-setup")
+    site.run([follow])
+    for name in "def":  # Its files still have cluster-enabled and cluster-meet.
+        site.kill(name)
+    for name in "def":
+        site.systemctl(site.machines[name], ["start", "--no-block", "hamok-server"])
+    cut_over_without_leader(site, *Section(MIGRATE_CLUSTER, "Cut over").steps(), "d")
+    check(writer.wait() == 0, "Redis has refused the writer")
+    site.exports.clear()
+    restart_all(site, "abcdef")
+    site.expect("a", "python3 checker.py RedisCluster 6380", "0")
+    expect_stored(site, "abcdef", "cluster-enabled yes", "cluster-meet ")
+    site.expect("a", "hamok rebalance", "...")
+    site.kill("e")
+    run_with_second_terminal(site, [Step(None, "hamok add g.example --replace e.example --yes", "...")])
+    site.expect("a", "hamok status --wait healthy >/dev/null; python3 checker.py RedisCluster 6380", "0")

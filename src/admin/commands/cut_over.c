@@ -1,13 +1,17 @@
 /* cut_over.c: `hamok cut-over` makes the cluster the master in place of the Redis that it follows.
  * docs/internals/psync.md explains why it loses no write. */
+#include "src/admin/commands/cut_over.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "src/admin/commands.h"
+#include "src/admin/commands/compare.h"
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"
 #include "src/admin/move.h"
+#include "src/admin/resync.h"
 #include "src/admin/terminal.h"
 
 enum { REPLICAS_MAX = 64, CATCH_UP_SECONDS = 10, PROMOTIONS_MAX = 5 };
@@ -31,6 +35,13 @@ static bool store_fence(struct remote *server) {
     return remote_call(server, WORDS("CONFIG", "REWRITE")) != NULL;
 }
 
+static bool lift_fence(struct remote *server) {
+    if (!remote_set_fence(server, false)) return false;
+    store_fence(server);
+    remote_call(server, WORDS("CLIENT", "UNPAUSE"));
+    return true;
+}
+
 /* If Redis has lost its data, new writes there would conflict with the only copy. */
 static void leave(void) {
     if (at_exit == FENCE_IGNORED) return;
@@ -38,15 +49,13 @@ static void leave(void) {
     bool lifts = at_exit == FENCE_LIFTED && state != COPY_ONLY && state != COPY_NONE;
     for (size_t i = 0; i < (lifts ? server_count : 1); i++) {
         const char *name = remote_name(servers[i]);
-        if (!lifts || !remote_set_fence(servers[i], false)) {
+        if (!lifts || !lift_fence(servers[i])) {
             fprintf(stderr,
                     "%s may refuse writes. Repeat hamok cut-over. Or, if hamok status shows that "
                     "the cluster still follows, send that Redis %s and CONFIG REWRITE.\n",
                     name, i == 0 ? reopen_command : "its former min-replicas-to-write");
             continue;
         }
-        store_fence(servers[i]);
-        remote_call(servers[i], WORDS("CLIENT", "UNPAUSE"));
         if (i == 0) fprintf(stderr, "Nothing was cut over, and %s accepts writes.\n", name);
     }
 }
@@ -145,7 +154,7 @@ static void check_no_new_master(void) {
 }
 
 /* The pause only hides a failed attempt from the applications. */
-static void stop_writes(void) {
+static void stop_writes(enum resync resync) {
     bool is_stored[COUNT_OF(servers)] = {0};
     progress("Stopping the writes on %s. If this is interrupted, repeat the command. If the "
              "cluster is lost meanwhile, send Redis: %s",
@@ -161,6 +170,7 @@ static void stop_writes(void) {
                      remote_name(servers[i]), servers[i]->error);
         check_fence(servers[i], false);
     }
+    resync_run(move, resync);
     move_await_copy(move, CATCH_UP_SECONDS);
     check_master();
     for (size_t i = 0; i < server_count; i++)
@@ -189,7 +199,14 @@ static void check_min_replicas(void) {
              "the cluster would refuse writes, because of its min-replicas-to-write");
 }
 
-static void prepare(void) {
+static void check_users(const struct invocation *invocation) {
+    const char *obstacle = compare_with_redis(NULL, move);
+    if (obstacle != NULL && invocation_option(invocation, "--skip-users") == NULL)
+        fail(formatted("%s. If no application needs them, add --skip-users", compare_advice()),
+             "%s", obstacle);
+}
+
+static void prepare(const struct invocation *invocation) {
     struct remote *redis = &move->redis;
     check_min_replicas();
     if (!remote_refresh(redis))
@@ -213,10 +230,13 @@ static void prepare(void) {
              "cannot stop the writes of %s: %s", remote_name(redis), obstacle);
     for (size_t i = 0; i < server_count; i++)
         check_no_sentinel(servers[i]);
+    check_users(invocation);
     if (unfenced != NULL)
         progress("Note: do not promote these replicas, which cannot be fenced. One is Hamok:%s",
                  unfenced);
-    move_await_copy(move, CATCH_UP_SECONDS);
+    /* An interrupted run may have begun another full sync. */
+    move_await_copy(move,
+                    minimum >= FENCE && move_observe(move) == COPY_SYNCING ? 0 : CATCH_UP_SECONDS);
 }
 
 /* Never with FORCE. A request without a clear refusal may still take effect. */
@@ -285,16 +305,56 @@ static bool has_leftovers(void) {
     return false;
 }
 
-static int run(const struct invocation *invocation) {
+/* Returns whether the cluster knows the address of its present or former Redis. */
+static bool open_move(const struct invocation *invocation) {
     move = move_open(invocation, false);
-    bool is_known = find_redis(invocation), promotes = is_following();
-    if (!is_known && (promotes || !has_leftovers()))
+    bool is_known = find_redis(invocation);
+    if (!is_known && (is_following() || !has_leftovers()))
         fail(formatted("run: %s", HAMOK("follow", "URL")), "the cluster follows no Redis");
+    return is_known;
+}
+
+/* Returns the nodes that may still have its password. */
+static const char *forget_redis(bool is_known) {
+    const char *record = is_known ? move_record_path(move) : NULL;
+    if (record != NULL) unlink(record);
+    return move_clear_link(move);
+}
+
+static int report_password(const char *outcome, const char *failures) {
+    if (failures[0] != '\0')
+        fail("remove the cause and repeat the command, or delete masterauth and replicaof from "
+             "those files",
+             "%s, but Redis's password remains on%s", outcome, failures);
+    progress("Redis's password is removed from the nodes.");
+    return 0;
+}
+
+static int run_dry(const struct invocation *invocation) {
+    if (!is_following()) {
+        progress("The cluster accepts writes already. A cut-over would remove Redis's password.");
+        return 0;
+    }
+    prepare(invocation);
+    if (resync_plan(invocation, move) == RESYNC_NEEDED) progress("%s.", resync_describe(move));
+    progress("The cut-over can begin. It would stop the writes on %s. Nothing was changed.",
+             remote_name(&move->redis));
+    return 0;
+}
+
+static int run(const struct invocation *invocation) {
+    bool is_known = open_move(invocation), promotes = is_following();
+    if (invocation_option(invocation, "--dry-run") != NULL) return run_dry(invocation);
     if (promotes) {
         atexit(leave);
         move_catch_signals();
-        prepare();
-        stop_writes();
+        prepare(invocation);
+        enum resync resync = resync_plan(invocation, move);
+        if (resync == RESYNC_NEEDED)
+            confirm(invocation_option(invocation, "--yes") != NULL,
+                    formatted("%s. Go on?", resync_describe(move)));
+        move_await_copy(move, CATCH_UP_SECONDS); /* Time has passed. */
+        stop_writes(resync);
         promote();
     } else if (is_known && !remote_refresh(&move->redis)) {
         if (move->redis.failure != FAILURE_LOGIN) /* An earlier run has removed the password. */
@@ -304,10 +364,8 @@ static int run(const struct invocation *invocation) {
     }
     progress("The cluster accepts writes, and no longer follows Redis.");
     disconnect_clients();
-    const char *record = is_known ? move_record_path(move) : NULL;
-    if (record != NULL) unlink(record);
     int64_t minimum = promotes ? remote_min_replicas(&move->redis) : -1;
-    const char *failures = move_clear_link(move),
+    const char *failures = forget_redis(is_known),
                *name = is_known ? remote_name(&move->redis) : "Redis";
     if (minimum >= 0 && minimum < FENCE)
         fail("stop it at once, and point your applications at the cluster",
@@ -323,15 +381,55 @@ static int run(const struct invocation *invocation) {
     progress("Point your applications at the cluster. Then stop %s and its replicas, because they "
              "still serve reads, which become stale.",
              name);
-    if (failures[0] != '\0')
-        fail("remove the cause and repeat the command, or delete masterauth and replicaof from "
-             "those files",
-             "the cut-over is complete, but Redis's password remains on%s", failures);
-    progress("Redis's password is removed from the nodes.");
-    return 0;
+    return report_password("the cut-over is complete", failures);
 }
 
-static const struct option_row options[] = {SOURCE_OPTIONS, {0}};
+/* An interrupted cut-over may have left its fence. */
+static void reopen_redis(void) {
+    struct remote *redis = &move->redis;
+    if (!remote_refresh(redis) || remote_min_replicas(redis) < FENCE) return;
+    adopt_fence();
+    if (at_exit != FENCE_LIFTED || move_observe(move) == COPY_ONLY)
+        fail(formatted("start all nodes and repeat the command, or run: %s",
+                       move_command(WORDS("cut-over"))),
+             "%s refuses writes since a cut-over, which may be too far advanced to undo",
+             remote_name(redis));
+    find_servers();
+    for (size_t i = server_count; i-- > 0;) /* A repetition looks for the fence on the first. */
+        if (!lift_fence(servers[i]))
+            fail("repeat the command", "%s: %s", remote_name(servers[i]), servers[i]->error);
+    progress("%s accepts writes again.", remote_name(redis));
+}
+
+static bool has_sentinel_port(void) {
+    for (const char *const *name = WORDS("sentinel-port", "sentinel-tls-port"); *name != NULL;
+         name++)
+        if (strcmp(remote_setting(move->node, *name) ?: "0", "0") != 0) return true;
+    return false;
+}
+
+int cut_over_abort(const struct invocation *invocation) {
+    bool is_known = open_move(invocation);
+    if (is_following()) {
+        if (has_sentinel_port())
+            confirm(invocation_option(invocation, "--yes") != NULL,
+                    "Clients of the cluster's Sentinel ports will leave Redis, and write to a copy "
+                    "of its data. Go on?");
+        reopen_redis();
+        if (remote_call(move->node, WORDS("REPLICAOF", "NO", "ONE", "FORCE")) == NULL)
+            fail(request_advice(), "REPLICAOF NO ONE failed: %s", move->node->error);
+    }
+    progress("The cluster follows no Redis, and accepts writes. It keeps the data that it has.");
+    return report_password("the following has ended", forget_redis(is_known));
+}
+
+static const struct option_row options[] = {
+    {"--dry-run", NULL, "only check whether it can begin"},
+    {"--skip-users", NULL, "go on although users of Redis cannot log in to the cluster"},
+    {"--skip-resync", NULL, "take no further full sync for vector sets"},
+    SOURCE_OPTIONS,
+    {0},
+};
 
 const struct command cut_over_command = {
     .name = "cut-over",

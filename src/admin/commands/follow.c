@@ -1,6 +1,8 @@
 /* follow.c: `hamok follow` makes the cluster a replica of a Redis. */
 #include "src/admin/client/request.h"
 #include "src/admin/commands.h"
+#include "src/admin/commands/compare.h"
+#include "src/admin/commands/cut_over.h"
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"
 #include "src/admin/redis_url.h"
@@ -44,27 +46,17 @@ static void check_source(struct move *move) {
 }
 
 static void check_data(struct bytes theirs) {
-    /* Redis 8 always has vectorset, and Valkey 9.1 has lua. */
-    const char *known = " ReJSON json bf search timeseries vectorset lua ";
-    for (struct bytes rest = theirs, line, name; text_split(&rest, '\n', &line);) {
-        if (!text_split(&line, ':', &name)) continue;
-        const char *module = formatted(" %.*s ", SPAN(text_part(line, "name")));
-        if (text_is(name, "module") && strstr(known, module) == NULL)
-            progress("Note: Hamok lacks the module%s- a key of it will stop the sync", module);
-        if (text_skip(&name, "db") && text_number(name) > UINT8_MAX)
+    for (struct bytes rest = theirs, name; copy_next_module(&rest, &name);)
+        if (copy_module_name(name) == NULL)
+            progress("Note: Hamok lacks the module %.*s - a key of it will stop the sync",
+                     SPAN(name));
+    for (struct bytes rest = theirs, line, name; text_split(&rest, '\n', &line);)
+        if (text_split(&line, ':', &name) && text_skip(&name, "db") &&
+            text_number(name) > UINT8_MAX)
             fail("move its keys to a lower one", "Hamok has no database %.*s", SPAN(name));
-    }
     if (text_number(text_field(theirs, "repl_backlog_size")) <= 10 << 20)
         progress("Note: unless Redis's repl-backlog-size holds ten seconds of writes, an election "
                  "causes another full sync");
-}
-
-static void check_vector_sets(struct remote *redis) {
-    if (!text_contains(redis->info, "name=vectorset,")) return;
-    const redisReply *reply = remote_call(redis, WORDS("INFO", "commandstats"));
-    if (reply != NULL && reply->str != NULL && strstr(reply->str, "cmdstat_VADD:") != NULL)
-        progress("Note: Redis 8.8 does not replicate a VADD that replaces an element. Until the "
-                 "cut-over, send VREM before such a VADD, in one transaction");
 }
 
 static void check_node(const struct node *node, const struct move *move) {
@@ -109,13 +101,13 @@ static void note_sentinels(struct move *move) {
              "login and their TLS. If it cannot, move the clients right after the cut-over.");
 }
 
-static int run(const struct invocation *invocation) {
+static int follow(const struct invocation *invocation) {
     struct move *move = redis_url_open(invocation, false);
     const struct endpoint *source = &move->redis.endpoint;
     const struct node *witness = NULL, *end = move->view.nodes + move->view.node_count;
     check_source(move);
     check_data(move->redis.info);
-    check_vector_sets(&move->redis);
+    compare_check(invocation, move);
     for (size_t i = 0; i < move->view.node_count; i++) {
         if (move->view.nodes[i].is_witness)
             witness = &move->view.nodes[i];
@@ -146,13 +138,24 @@ static int run(const struct invocation *invocation) {
     progress("The cluster has all data of %s. It keeps following, and refuses writes.",
              remote_name(&move->redis));
     note_sentinels(move);
-    progress("Next: create your ACL users, which are not copied, and run: %s",
-             move_command(WORDS("cut-over")));
+    /* Until now, a client with a copied login could have written to the empty cluster. */
+    const char *obstacle = compare_with_redis(invocation, move);
+    if (obstacle != NULL)
+        progress("Note: %s. Before the cut-over, %s.", obstacle, compare_advice());
+    progress("Next: %s", move_command(WORDS("cut-over")));
     return 0;
+}
+
+static int run(const struct invocation *invocation) {
+    if (invocation_option(invocation, "--abort") != NULL) return cut_over_abort(invocation);
+    if (invocation->count == 0) misuse("write it like redis://old.example", "follow needs URL");
+    return follow(invocation);
 }
 
 static const struct option_row options[] = {
     {"--master", "NAME", "the master's name, if the Sentinel has several"},
+    COPY_OPTIONS,
+    {"--abort", NULL, "stop following, and remove Redis's password; needs no URL"},
     SOURCE_OPTIONS,
     {0},
 };
@@ -164,9 +167,9 @@ const struct command follow_command = {
     .details =
         "URL is redis[s]://[USER@]HOST[:PORT] of the master, or of a Sentinel. Redis's password\n"
         "comes from SOURCE_AUTH or the terminal, and a Sentinel's from SENTINEL_AUTH. The cluster\n"
-        "refuses writes until you run hamok cut-over.\n",
+        "refuses writes until you run hamok cut-over. Redis does not replicate its users and\n"
+        "settings, so it names those that differ, and offers to copy them.\n",
     .options = options,
-    .arguments_min = 1,
     .arguments_max = 1,
     .run = run,
 };

@@ -1,5 +1,7 @@
 /* set.c: `hamok set`. Every data node gets every setting. That is harmless for a cluster setting,
  * and it ensures that the node has applied the value before it stores it. */
+#include "src/admin/commands/set.h"
+
 #include "base/memory.h"
 #include "src/admin/client/request.h"
 #include "src/admin/commands.h"
@@ -9,7 +11,7 @@
 #include "src/admin/survey.h"
 #include "src/admin/terminal.h"
 
-enum { PAIRS_MAX = 16, WORDS_MAX = 2 + 2 * PAIRS_MAX + 1, UNDO_TIMEOUT_MS = 10 * 1000 };
+enum { PAIRS_MAX = SET_PAIRS_MAX, WORDS_MAX = 2 + 2 * PAIRS_MAX + 1, UNDO_TIMEOUT_MS = 10 * 1000 };
 
 struct pair {
     const char *name, *value;
@@ -173,23 +175,22 @@ static void store_in_setup(const struct target *target, const struct view *view,
     setup_set(target->setup, pair->name, value, directive_has(pair->directive, "data-only"));
 }
 
-static int run(const struct invocation *invocation) {
-    const struct target *target = target_open(invocation);
+void set_everywhere(const struct target *target, const char *const *words, size_t count,
+                    bool has_yes) {
     static struct view view; /* static data is reachable for a leak checker */
     static struct change *changes;
     view = survey(target);
     rewrite_check(target, &view, NULL, NULL);
     setup_check_writable(target->setup);
-    const char *const *words = invocation->arguments, *names[PAIRS_MAX + 1] = {0};
-    for (size_t i = 0; i < invocation->count; i += 2) /* A misplaced value may be a secret. */
+    const char *names[PAIRS_MAX + 1] = {0};
+    for (size_t i = 0; i < count; i += 2) /* A misplaced value may be a secret. */
         names[i / 2] = formatted("%.*s", (int)strcspn(words[i], "= "), words[i]);
     const struct directive *directives = rewrite_ask(target, view_data_node(&view), names);
     struct pair pairs[PAIRS_MAX + 1] = {0};
-    for (size_t i = 0; i < invocation->count; i += 2)
+    for (size_t i = 0; i < count; i += 2)
         pairs[i / 2] = read_pair(words[i], words[i + 1], &directives[i / 2]);
     const char *question = check_values(target, &view, pairs);
-    if (question[0] != '\0')
-        confirm(invocation_option(invocation, "--yes") != NULL, formatted("%sGo on?", question));
+    if (question[0] != '\0') confirm(has_yes, formatted("%sGo on?", question));
     changes = memory_allocate_zeroed(view.node_count * sizeof(*changes));
     for (size_t i = 0; i < view.node_count; i++)
         prepare(target, &view.nodes[i], pairs, &changes[i]);
@@ -199,6 +200,11 @@ static int run(const struct invocation *invocation) {
         store_in_setup(target, &view, pair);
     for (const struct pair *pair = pairs; pair->name != NULL; pair++)
         rewrite_warn(&view, pair->name);
+}
+
+static int run(const struct invocation *invocation) {
+    set_everywhere(target_open(invocation), invocation->arguments, invocation->count,
+                   invocation_option(invocation, "--yes") != NULL);
     return 0;
 }
 

@@ -58,6 +58,46 @@ bool copy_source_address(struct bytes ours, struct address *address) {
            address_make(address, text_field(ours, "master_host"), number(ours, "master_port"));
 }
 
+bool copy_next_module(struct bytes *theirs, struct bytes *name) {
+    while (text_split(theirs, '\n', name)) {
+        if (!text_skip(name, "module:")) continue;
+        *name = text_part(*name, "name");
+        return true;
+    }
+    return false;
+}
+
+const char *copy_module_name(struct bytes name) {
+    static const char *const names[][2] = {{"ReJSON", "json"},
+                                           {"json", "json"},
+                                           {"bf", "bloom"},
+                                           {"search", "search"},
+                                           {"timeseries", "timeseries"},
+                                           {"vectorset", "vectorset"},
+                                           {"lua", ""}};
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (text_is(name, names[i][0])) return names[i][1];
+    return NULL;
+}
+
+/* Below its default of 10000, maxclients usually shows the machine's limit of open files. */
+bool copy_setting_differs(const char *name, const char *theirs, const char *ours) {
+    struct bytes wanted = bytes_of_text(theirs), present = bytes_of_text(ours);
+    if (strcmp(name, "maxclients") == 0 && text_number(wanted) <= 10000) return false;
+    if (strcmp(name, "maxclients") == 0 || strcmp(name, "databases") == 0)
+        return text_number(wanted) > text_number(present);
+    if (strcmp(name, "client-output-buffer-limit") == 0) return !text_contains(present, theirs);
+    if (strcmp(name, "notify-keyspace-events") != 0)
+        return !bytes_equal_ignoring_case(wanted, present);
+    return wanted.size != present.size || strspn(theirs, ours) != wanted.size;
+}
+
+int64_t copy_sync_seconds(struct bytes theirs, struct bytes delay) {
+    enum { BYTES_PER_SECOND = 50 << 20 };
+    return 1 + number(theirs, "used_memory_dataset") / BYTES_PER_SECOND +
+           (text_number(delay) > 0 ? text_number(delay) % INT32_MAX : 0);
+}
+
 enum relative copy_relative(struct bytes theirs, struct bytes other) {
     struct bytes role = text_field(other, "role");
     if (text_field(other, "hamok_version").size > 0) return RELATIVE_UNKNOWN;

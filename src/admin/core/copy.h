@@ -17,6 +17,15 @@ bool copy_find_master(struct bytes theirs, const char *name, struct address *add
 /* False if the cluster follows no Redis. */
 bool copy_source_address(struct bytes ours, struct address *address) MUST_USE;
 
+/* Advances `theirs` to its next module, and gives that module's name. */
+bool copy_next_module(struct bytes *theirs, struct bytes *name);
+/* Its name in enabled-modules. Empty if Hamok has it built in, and NULL if Hamok lacks it. */
+const char *copy_module_name(struct bytes name);
+/* Whether Redis's value of a setting would change the cluster's behavior. */
+bool copy_setting_differs(const char *name, const char *theirs, const char *ours);
+/* A rough duration of a full sync. `delay` is Redis's repl-diskless-sync-delay. */
+int64_t copy_sync_seconds(struct bytes theirs, struct bytes delay);
+
 enum relative { RELATIVE_UNKNOWN, RELATIVE_REPLICA, RELATIVE_MASTER };
 
 /* What has become of a server that Redis lists, or has listed, as a replica. `other` is its INFO,

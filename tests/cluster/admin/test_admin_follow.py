@@ -4,82 +4,17 @@ import itertools
 import pathlib
 import signal
 import subprocess
-import threading
-import time
 
 import pytest
 
-from harness import build, nodes, programs, scope
+from harness import nodes, programs, scope
 from harness.admin import PROGRAM, Admin, SetUp, enter_network
 from harness.checks import check, expect
-from harness.connection import Connection
+from harness.moves import LOGIN, PASSWORD, Writer, ask, connect, restart, run, start_node, start_redis, url
 from harness.nodes import RedisServer
 from harness.process import Process
 from harness.replicas import await_log, info
 from harness.waits import await_fact, wait_until
-
-PASSWORD = "old-secret"
-LOGIN = f"requirepass {PASSWORD}", f"masterauth {PASSWORD}"
-
-
-def start_redis(*lines, program="redis-server"):
-    return RedisServer("repl-diskless-sync-delay 0", *LOGIN, *lines, program=program).__enter__()
-
-
-def connect(server):
-    connection = Connection(server)
-    connection.do("AUTH", PASSWORD)
-    return connection
-
-
-def ask(server, line):
-    with connect(server) as connection:
-        return connection.ask(line)
-
-
-def url(server, scheme="redis"):
-    return "%s://%s:%d" % (scheme, *server.address)
-
-
-def run(admin, status, text, *words, **environment):
-    done = admin.run(*words, **{"SOURCE_AUTH": PASSWORD, **environment})
-    output = done.stdout + done.stderr
-    check(done.returncode == status and text in output and PASSWORD not in output, output)
-    return output
-
-
-def start_node(text=""):
-    """A single node with a configuration file, at `path`."""
-    path = pathlib.Path(scope.directory(), "hamok.conf")
-    path.write_text(text)
-    node = nodes.Node(build.SERVER, nodes.free_port([]), str(path.parent / "data"), [])
-    node.command.insert(1, str(path))
-    node.path = path
-    node.start()
-    nodes.wait_until_served([node])
-    return node
-
-
-class Writer(threading.Thread):
-    """Counts up `n` until Redis refuses. `count` is the last acknowledged value."""
-
-    def __init__(self, server):
-        super().__init__(daemon=True)
-        self.connection, self.count = connect(server), 0
-        self.start()
-        await_fact(lambda: self.count > 0, "the writer works")
-
-    def run(self):
-        try:
-            while isinstance(reply := self.connection.do("INCR", "n"), int):
-                self.count = reply
-                time.sleep(0.002)  # limits the load
-        except ConnectionError:
-            pass
-
-    def last(self):
-        await_fact(lambda: not self.is_alive(), "Redis refuses the writer")
-        return self.count
 
 
 @pytest.mark.smoke
@@ -107,13 +42,6 @@ def test_single_node():
     redis.start()
     check(ask(redis.__enter__(), "SET n 0").startswith("-NOREPLICAS"), "the fence survives a restart")
     run(admin, 1, "min-replicas-to-write 1", "follow", url(redis), "--yes")
-
-
-def restart(node):
-    node.process.terminate()
-    node.process.wait()
-    node.start()
-    await_fact(node.has_logged_ready, "the node has started")
 
 
 @pytest.mark.parametrize("save", ['""', "3600 1"])
@@ -169,7 +97,8 @@ def test_refusals():
     run(admin, 0, "cannot stop the writes", "follow", url(redis).replace("//", "//copier@"))
     run(admin, 1, f"hamok cli --url {admin.target[1]} REPLICAOF NO ONE", "cut-over")
     expect(ask(redis, "INCR n"), 1, "Redis accepts writes")
-    run(admin, 0, "accepts writes", "cut-over", "--source-user", "default")
+    run(admin, 1, "lacks these users: weak\n", "cut-over", "--source-user", "default")
+    run(admin, 0, "accepts writes", "cut-over", "--source-user", "default", "--skip-users")
 
 
 def test_redis_without_password_or_config():

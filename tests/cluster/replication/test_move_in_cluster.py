@@ -12,10 +12,9 @@ import time
 
 import pytest
 
-from harness import build, dataset, nodes, programs, replicas, scope, shards
+from harness import admin, build, dataset, nodes, programs, replicas, scope, shards
 from harness.checks import check, expect
 from harness.connection import Connection
-from harness.examples import Section, Step, check_step, run_in_terminal
 from harness.nodes import RedisServer
 from harness.redis_cluster import RedisCluster
 from harness.waits import PATIENCE_SECONDS, wait_until
@@ -24,7 +23,6 @@ from versions import old_releases
 pytestmark = [pytest.mark.no_sanitizers, programs.with_reference("debian", "redis_8", "valkey")]
 
 SCRIPT = build.ROOT / "scripts/move-in"
-GUIDE = "docs/start/migrate-from-redis-cluster.md"
 LIBRARY = "#!lua name=moved\nredis.register_function('answer', function() return 42 end)"
 # Runs the script, but stops before it sends a command that matches a pattern, until its standard input ends.
 BREAKPOINT = """
@@ -53,6 +51,7 @@ class Operator(contextlib.ExitStack):
         super().__init__()
         self.directory = pathlib.Path(scope.directory())
         self.environment = {name: value for name, value in os.environ.items() if not name.endswith("_AUTH")} | variables
+        self.environment["PATH"] = f"{os.path.dirname(admin.PROGRAM)}:{os.environ['PATH']}"
 
     def start(self, *arguments, program=(SCRIPT,)):
         process = self.enter_context(subprocess.Popen(
@@ -225,11 +224,9 @@ def test_bad_setups(reference):
 @old_releases.MAY_COMPILE
 def test_outdated_group(reference):
     with RedisCluster(1, 0, reference) as source, Operator() as operator:
-        with shards.Shards(old_releases.server(), [1], old_releases.held_at(23), meet=False) as groups:
+        with shards.Shards(old_releases.server(), [1], meet=False) as groups:
             operator.refuses("is too old: upgrade it", *follow(source, groups))
             check(b"source_state:none" in groups[0][0].ask("INFO replication"), "the group is unchanged")
-        with shards.Shards(old_releases.server(), [1], meet=False) as groups:
-            operator.succeeds(*follow(source, groups))
 
 
 def give_empty_slot(source, slot, target):
@@ -244,7 +241,7 @@ def test_resharding(reference):
         first, second = source.masters
         write_to_each(source, "early")
         source.do(second, "ACL", "SETUSER", "application")
-        check("lacks these users of the source: application" in operator.succeeds(*follow(source, groups)), "a warning")
+        check("lacks these users: application" in operator.succeeds(*follow(source, groups)), "a warning")
         operator.refuses("add --skip-users", "cut-over")
         operator.refuses("already follows", *follow(source, groups), "--state", "other.json")
         operator.refuses("other groups", *follow(source, groups[::-1]))
@@ -295,28 +292,6 @@ def test_interruptions(reference):
         operator.refuses("add --force", "abort")
         operator.succeeds("abort", "--force")
         expect(source.do(source.masters[1], "SET", key_of(source, 1), "back"), "+OK", "the source after abort --force")
-
-
-@pytest.mark.long
-def test_guide(reference):
-    with RedisCluster(3, 0, reference) as source, new_groups([1, 1, 1]) as groups, Operator() as operator:
-        (operator.directory / "hamok-move-in").symlink_to(SCRIPT)
-        environment = operator.environment | {"PATH": f"{operator.directory}:{os.environ['PATH']}"}
-        ports = dict(zip(("6379", "6380", "6381", "7001", "7004", "7007"),
-                         (each.address[1] for each in (*source.masters, *(group[0] for group in groups)))))
-        source.do(source.masters[0], "ACL", "SETUSER", "application", "on", ">secret", "~*", "+@all")
-
-        def with_ports(text):
-            return re.sub(rf"\b({'|'.join(ports)})\b", lambda port: str(ports[port[0]]), text)
-
-        def execute(command):
-            status, output = run_in_terminal(["bash", "-ec", command], cwd=operator.directory, env=environment)
-            return status, re.sub(r"(?m)^Waiting: .*\n", "", output)
-
-        for heading in ("Prepare", "Start replicating", "Cut over"):
-            for step in Section(GUIDE, heading).steps():
-                check_step(Step(None, with_ports(step.command), with_ports(step.output)), execute)
-        expect({group.do("AUTH", "application", "secret") for group in groups}, {"+OK"}, "the user")
 
 
 @pytest.mark.long
@@ -389,7 +364,6 @@ def test_passwords_and_tls(reference):
         for group in groups:
             group.do("CONFIG", "SET", "requirepass", "new")
         operator.refuses("cannot load", *command, "--source-cacert", "missing.crt")
-        operator.refuses("set masterauth", *command)
         context = ssl.create_default_context(cafile=operator.directory / "ca.crt")
         context.load_cert_chain(operator.directory / "client.crt", operator.directory / "client.key")
 
@@ -398,12 +372,47 @@ def test_passwords_and_tls(reference):
                 connection.do("AUTH", "new")
                 return connection.do(*words)
 
-        for port in ports:
-            do(port, "CONFIG", "SET", "masterauth", "old")
         operator.succeeds(*command)
         operator.succeeds("cut-over")
         expect([do(port, "GET", key_of(source, index)) for index, port in enumerate(ports)], ["early"] * 2, "the keys")
+        expect([do(port, "CONFIG", "GET", "masterauth")[1] for port in ports], [""] * 2, "the source's password")
         check(not re.search(r'"(old|new)"', (operator.directory / "move-in.json").read_text()), "no stored password")
+
+
+@pytest.mark.long
+def test_empty_cluster(reference):
+    """As hamok-init sets it up."""
+    with RedisCluster(2, 0, reference) as source, Operator() as operator:
+        write_to_each(source, "early")
+        with shards.Shards(build.SERVER, [1, 1, 1]) as groups:
+            operator.refuses("with further shards", *follow(source, groups[:2]))
+        with shards.Shards(build.SERVER, [1, 1], spread=True) as groups:
+            groups[1].do("SET", key_of(source, 1), "own")
+            operator.refuses("use an empty group", *follow(source, groups))
+            groups[1].do("DEL", key_of(source, 1))
+            source.do(source.masters[1], "ACL", "SETUSER", "worker", "on", ">w", "~*", "+@all")
+            source.do(source.masters[0], "CONFIG", "SET", "timeout", 300, "maxmemory-policy", "allkeys-lru")
+            operator.start_until(r"\S+ CONFIG SET cluster-enabled|\S+ REPLICAOF", *follow(source, groups[::-1])).kill()
+            operator.succeeds(*follow(source, groups[::-1]), "--copy-users", "--copy-settings")
+            operator.succeeds("cut-over")
+            check_moved(source, groups[::-1])
+            for group in groups:
+                expect([group.do("AUTH", "worker", "w"), group.do("CONFIG", "GET", "timeout")[1],
+                        group.do("CONFIG", "GET", "maxmemory-policy")[1]], ["+OK", "300", "allkeys-lru"], "the copies")
+
+
+@pytest.mark.long
+def test_replaced_vector(reference):
+    with RedisCluster(2, 0, reference) as source, new_groups([1, 1]) as groups, Operator() as operator:
+        key, master = key_of(source, 1), source.masters[1]
+        operator.succeeds(*follow(source, groups))
+        if shards.is_error(source.do(master, "VADD", key, "VALUES", 1, 1, "element", "NOQUANT")):
+            pytest.skip("this server has no vector sets")
+        source.do(master, "VADD", key, "VALUES", 1, 2, "element", "NOQUANT")
+        source.do(master, "CONFIG", "RESETSTAT")
+        operator.refuses("--skip-resync", "cut-over")
+        operator.succeeds("cut-over", "--yes")
+        expect(groups[1].do("VEMB", key, "element"), ["2"], "the vector")
 
 
 @pytest.mark.long

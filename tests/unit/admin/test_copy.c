@@ -110,3 +110,24 @@ Test(admin_copy, finds_the_master_of_a_sentinel) {
                          cases[i].address);
     }
 }
+
+Test(admin_copy, compares_settings) {
+    static const struct {
+        const char *name, *theirs, *ours;
+        bool differs;
+    } cases[] = {
+        {"notify-keyspace-events", "xE", "Ex", false},
+        {"notify-keyspace-events", "eK", "EK", true},
+        {"notify-keyspace-events", "", "xE", true},
+        {"ts-duplicate-policy", "BLOCK", "block", false},
+        {"maxclients", "10000", "992", false},
+        {"maxclients", "20000", "10000", true},
+        {"databases", "1", "16", false},
+        {"databases", "32", "16", true},
+        {"client-output-buffer-limit", "pubsub 1 2 3", "normal 0 0 0 pubsub 1 2 3", false},
+        {"client-output-buffer-limit", "pubsub 0 0 0", "normal 0 0 0 pubsub 1 2 3", true},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        cr_expect_eq(copy_setting_differs(cases[i].name, cases[i].theirs, cases[i].ours),
+                     cases[i].differs, "%s %s", cases[i].name, cases[i].theirs);
+}

@@ -9,7 +9,7 @@ import pytest
 from harness import scope
 from harness.checks import check, expect
 from harness.examples import Section, Step
-from harness.waits import await_fact
+from harness.waits import await_fact, wait_until
 from package.sites import ENVIRONMENT, Site
 
 pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, pytest.mark.isolated("installed")]
@@ -220,13 +220,15 @@ def start_writer(site, client):
 
 
 def find_leader(site, member):
+    """None during an election."""
     _, output = site.execute(site.machines["a"], f"env -u REDISCLI_AUTH hamok status --json -h {member}.example")
-    return next(node["machine"][0] for node in json.loads(output)["nodes"] if node["role"] == "leader")
+    print(output)
+    return next((node["machine"][0] for node in json.loads(output)["nodes"] if node["role"] == "leader"), None)
 
 
 def cut_over_without_leader(site, step, member):
     """Kills the leader of that member's group as soon as Redis is fenced, and repeats the command after its return."""
-    leader, source = find_leader(site, member), site.machines["r"]
+    leader, source = wait_until(lambda: find_leader(site, member), "a leader"), site.machines["r"]
     with concurrent.futures.ThreadPoolExecutor() as pool:
         first = pool.submit(site.execute, site.machines["a"], step.command)
         await_fact(lambda: first.done() or "1000000" in source.ask("-a", "PASSWORD", "CONFIG", "GET", "min-replicas-to-*"),

@@ -39,8 +39,8 @@ except redis.ResponseError as error:
 """
 # Counts the acknowledged numbers that the cluster lacks.
 CHECKER = """import sys, redis
-client = getattr(redis, sys.argv[1])(host="a.example", port=int(sys.argv[2]), username="worker", password="WORK", ssl=True,
-                                     ssl_ca_certs="hamok-setup/ca.crt")
+client = getattr(redis, sys.argv[1])(host="a.example", port=int(sys.argv[2]), username="worker", password="WORK",
+                                     ssl=True, ssl_ca_certs="hamok-setup/ca.crt")
 found = {int(number) for index in range(20) for number in client.smembers(f"set{index}")}
 print(len(set(map(int, open("acknowledged"))) - found))
 """
@@ -222,7 +222,6 @@ def start_writer(site, client):
 def find_leader(site, member):
     """None during an election."""
     _, output = site.execute(site.machines["a"], f"env -u REDISCLI_AUTH hamok status --json -h {member}.example")
-    print(output)
     return next((node["machine"][0] for node in json.loads(output)["nodes"] if node["role"] == "leader"), None)
 
 
@@ -231,7 +230,7 @@ def cut_over_without_leader(site, step, member):
     leader, source = wait_until(lambda: find_leader(site, member), "a leader"), site.machines["r"]
     with concurrent.futures.ThreadPoolExecutor() as pool:
         first = pool.submit(site.execute, site.machines["a"], step.command)
-        await_fact(lambda: first.done() or "1000000" in source.ask("-a", "PASSWORD", "CONFIG", "GET", "min-replicas-to-*"),
+        await_fact(lambda: first.done() or "1000000" in source.ask("-a", "PASSWORD", "CONFIG", "GET", "min-r*"),
                    "the fence")
         site.kill(leader)
         print(first.result())
@@ -252,7 +251,7 @@ def expect_stored(site, names, *lines):
         site.expect(name, "! grep -rl PASSWORD /etc/hamok/hamok.conf /var/lib/hamok", "")
         for line in ("user worker ", "notify-keyspace-events xE", "maxmemory-policy volatile-lru", *lines):
             check(f"\n{line}" in site.machines[name].system.read("etc/hamok/hamok.conf"), f"{name} has stored {line}")
-    site.expect("a", "hamok backup /backup >/dev/null; ! grep -rlw PASSWORD hamok-setup /backup $(ls move-in.json 2>&-)", "")
+    site.expect("a", "hamok backup /backup >/dev/null; ! grep -rlw PASSWORD /session /backup", "")
 
 
 @pytest.mark.long

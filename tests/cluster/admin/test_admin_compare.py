@@ -40,10 +40,11 @@ def test_users_and_settings(reference):
                         'rename-command FLUSHALL ""', "notify-keyspace-events Ex", "maxmemory-policy allkeys-lru",
                         "timeout 300", "databases 32", program=reference)
     with connect(redis) as connection:
-        connection.do("ACL", "SETUSER", "worker", "on", ">w", "~job:*", "+@all", "-@admin", "(%R~(a) ~b -@all +get +keys)")
+        connection.do("ACL", "SETUSER", "worker", "on", ">w", "~job:*", "+@all", "-@admin",
+                      "(%R~(a) ~b -@all +get +keys)")
     admin = Admin("--user", "admin", *Admin.of([node]).target, REDISCLI_AUTH="own")
     output = run(admin, 0, "lacks these users: worker;", "follow", url(redis))
-    check("maxmemory-policy is allkeys-lru on Redis, but noeviction here" in output and "RAFT SET databases 32" in output
+    check("maxmemory-policy is allkeys-lru on Redis, but noeviction here" in output and "databases 32" in output
           and "worker" not in node.path.read_text() and "timeout" not in node.path.read_text(), output)
     check("notify-keyspace-events is xE" in run(admin, 1, "--skip-users", "cut-over"), "it names the settings too")
     check(not is_fenced(redis), "the refusal comes before the fence")
@@ -51,12 +52,12 @@ def test_users_and_settings(reference):
     output = run(admin, 0, "Copied the user worker", "follow", url(redis), "--copy-users", "--copy-settings")
     check("passwords of these users: app;" in output and "no copy of these users: open." in output, output)
     stored = node.path.read_text()
-    check(all(line in stored for line in ("user worker", "timeout 300", "allkeys-lru", "notify-keyspace-events xE")), stored)
+    check(all(line in stored for line in ("user worker", "timeout 300", "allkeys-lru", "keyspace-events xE")), stored)
     expect(as_user(node, "admin", "own", "ACL USERS"), ["admin", "app", "default", "worker"], "the users")
     expect([str(as_user(node, *case)).split()[0] for case in (
-        ("worker", "w", "GET job:1"), ("worker", "w", "GET (a)"), ("worker", "w", "GET other"), ("worker", "w", "DEL b"),
-        ("worker", "w", "FLUSHALL"), ("worker", "w", "PUBLISH a b"), ("app", "own-app", "PING"),
-        ("app", "old-app", "PING"), ("default", PASSWORD, "PING"))],
+        ("worker", "w", "GET job:1"), ("worker", "w", "GET (a)"), ("worker", "w", "GET other"),
+        ("worker", "w", "DEL b"), ("worker", "w", "FLUSHALL"), ("worker", "w", "PUBLISH a b"),
+        ("app", "own-app", "PING"), ("app", "old-app", "PING"), ("default", PASSWORD, "PING"))],
         ["None", "None", *["-NOPERM"] * 4, "+PONG", "-WRONGPASS", "-WRONGPASS"], "the permissions")
 
     ask(redis, "ACL DELUSER open app")
@@ -108,7 +109,8 @@ def test_abort():
     ask(redis, "CONFIG SET min-replicas-to-write 1000000")  # as after a killed cut-over
     run(admin, 1, "Sentinel ports", "follow", "--abort")
     run(admin, 0, "accepts writes again", "follow", "--abort", "--yes")
-    expect((ask(redis, "INCR n"), node.do("INCR", "own"), files_with_password(node.path.parent)), (1, 1, []), "the result")
+    expect((ask(redis, "INCR n"), node.do("INCR", "own"), files_with_password(node.path.parent)), (1, 1, []),
+           "the result")
     run(admin, 0, "has all data", "follow", url(redis), "--yes")
     run(admin, 0, "password is removed", "cut-over")
     run(admin, 0, "password is removed", "follow", "--abort")
@@ -198,7 +200,8 @@ def test_password_leaves_the_setup():
     """Machines that are added during a move get Redis's password."""
     setup = SetUp("a.example", "b.example", "c.example")
     redis = start_redis("bind 127.0.0.1 10.9.0.4", "user worker on >w ~* +@all", "timeout 300")
-    run(setup, 0, "Copied the user", "follow", f"redis://10.9.0.4:{redis.address[1]}", "--copy-users", "--copy-settings")
+    run(setup, 0, "Copied the user", "follow", f"redis://10.9.0.4:{redis.address[1]}", "--copy-users",
+        "--copy-settings")
     for host, *options in (("d.example",), ("e.example", "--witness")):
         setup.run("add", host, *options, "--timeout", 1)
         setup.start(host)

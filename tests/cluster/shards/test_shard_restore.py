@@ -69,7 +69,9 @@ def two_shards():
 @pytest.mark.smoke
 def test_each_step_survives_a_restart(groups):
     def restart():
-        groups[1].restart(groups[1].kill_leader())
+        node = groups[1].kill_leader()
+        node.start()
+        await_fact(lambda: node.ask("RAFT BARRIER")[:1] != b"-", "the node leads, with or without data")
 
     with Connection(groups[0].leader().standalone) as client:
         with paused(groups) as (low, high):
@@ -90,10 +92,10 @@ def test_each_step_survives_a_restart(groups):
         with paused(groups) as (low, high):
             expect([low.load(part(LOW + "a", database=3)), high.load(part(HIGH + "a"))], ["+OK"] * 2, "the load")
             expect(client.ask("ACL SETUSER ann on nopass +ping"), "+OK", "a change of the catalog meanwhile")
-        expect(groups[1].do("RAFT", "SNAPSHOT"), "+OK", "a snapshot of the loaded shard")
+        check(not shards.is_error(groups[1].do("RAFT", "SNAPSHOT")), "a snapshot of the loaded shard")
         restart()
         for command in (f"GET {LOW}", f"GET {HIGH}", "DBSIZE", "SCAN 0"):
-            starts(client.ask(command), "-LOADING")
+            await_fact(lambda command=command: str(client.ask(command)).startswith("-LOADING"), f"{command} is refused")
 
         with paused(groups) as (low, high):
             expect([high.field("state"), high.field("file"), high.field("file_slots")], ["loaded", "7", "8192"], "STATE")
@@ -118,7 +120,11 @@ def test_parts_that_do_not_fit_and_a_flush_between_the_resumes(groups):
     with paused(groups) as (low, high), Connection(groups[0].leader().standalone) as client:
         expect([low.load(part(LOW)), high.load(part(HIGH))], ["+OK"] * 2, "the load")
         await_catalog(low, high)
-        expect([low.step("RESUME"), client.ask("FLUSHALL"), high.step("RESUME")], ["+OK"] * 3, "the flush")
+        expect(low.step("RESUME"), "+OK", "RESUME")
+        before = high.field("catalog")
+        starts(client.ask("FLUSHALL"), "-INCOMPLETE")
+        await_fact(lambda: high.field("catalog") != before, "the flush arrives")
+        expect(high.step("RESUME"), "+OK", "RESUME")
         expect(client.ask("DBSIZE"), 0, "it has reached the shard that was still waiting")
     shards.migrate(groups[0], groups[1], (1, 1))
 

@@ -42,6 +42,7 @@ admin = declare_dependency(dependencies: admin_dependencies, link_with: static_l
   'restore/dump.c',
   'restore/history.c',
   'restore/load.c',
+  'restore/parts.c',
   'restore/question.c',
   'restore/split.c',
   'restore/way_out.c',

@@ -274,6 +274,7 @@ PARTS = {
     "stream": streaming.measure_stream,
     "restart": operations.measure_restart,
     "restore": restoring.measure_restore,
+    "restore-shards": restoring.measure_restore_shards,
     "fetch": fetching.measure_fetch,
     "following": following.measure_following,
     "full-sync": following.measure_full_sync,
@@ -457,7 +458,7 @@ def parse_options(arguments):
     parser.add_argument("--megabytes", type=positive(int), default=witness.MEGABYTES,
                         help="witness, fragmentation (at most 200): the size of the data whose memory is measured")
     parser.add_argument("--restore-megabytes", type=positive(int), default=restoring.MEGABYTES,
-                        help="restore, fetch: the size of the file")
+                        help="restore, restore-shards, fetch: the size of the file")
     parser.add_argument("--elements", type=int, default=growth.SIZES[-1],
                         help="growth, slot-index: how far the data grows")
     parser.add_argument("--plot", metavar="FILE", help="draw what growth costs there, as an SVG")

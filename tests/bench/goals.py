@@ -27,6 +27,7 @@ LEADER_CPU = Goal("CPU time of the leader of 2 + 1, against a Redis primary", 0.
 DISK_SPACE = Goal("Peak disk space of a node, MB", 300)
 BACKUP = Goal("Time of a backup, against redis-cli --rdb", 1)
 RESTORE = Goal("Time of a restore, against an import at start-up", 2)
+RESTORE_SHARDS = Goal("Time of a restore into two shards, against one group", 2)
 VSIM = Goal("CPU time of VSIM, against Redis", 0.8)
 VADD = Goal("CPU time of VADD with its linking, against Redis", 1.0)
 VECTOR_SET_MEMORY = Goal("Memory of a vector set, against Redis", 1.1)

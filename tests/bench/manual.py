@@ -15,7 +15,7 @@ OWN_BLOCKS = {"workloads": ["workloads", "workloads-leader", "workloads-cpu"], "
               **{part: [part] for part in ("peers", "etcd", "latency", "restart", "vectors", "shards",
                                            "migration", "after-load", "write-cache", "slow-script", "disk-space",
                                            "everysec", "memory-only", "restore", "fetch", "vector-sets",
-                                           "read-modes")}}
+                                           "read-modes", "restore-shards")}}
 README_BLOCKS = {"workloads": "workloads-summary"}
 # A table, and the line that names its version and machine if they are not those of the block `machine`.
 BLOCK = re.compile(r"<!-- ([\w-]+) -->\n\n(\|.*?)(?:\n\n\*(Hamok [^\n]*)\.\*)?\n\n<!-- END -->", re.DOTALL)

@@ -95,12 +95,20 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     for (size_t i = 0; i < out.size; i++)
         CHECK((unsigned char)out.data[i] >= ' ' || out.data[i] == '\n');
     struct restore_obstacle obstacle;
-    restore_find_obstacle(&view, bytes_of(data, size), bytes_of(data, size), &obstacle);
+    struct bytes infos[256];
+    bool has_reporters = true;
+    for (size_t i = 0; i < view.shard_count; i++) {
+        infos[i] = bytes_of(data, size);
+        has_reporters &= view.shards[i].reporter != NULL;
+    }
+    if (has_reporters && !restore_find_obstacle(&view, infos, &obstacle))
+        restore_has_slots((uint8_t[SLOT_COUNT]){}, 0, restore_slots(&view, 0));
+    restore_find_misfit(&view, 0, bytes_of(data, size), bytes_of(data, size), &obstacle);
     restore_find_origin(&view,
                         &(struct backup_description){bytes_of(data, size), bytes_of(data, size)});
-    CHECK(restore_age(restore_count_keys(bytes_of(data, size))).count >= 0);
+    CHECK(restore_age((int64_t)size).count >= 0);
     restore_risks_data(bytes_of(data, size), bytes_of(data, size));
-    restore_next_step(bytes_of(data, size), 7);
+    restore_outcome(bytes_of(data, size), 7, false);
     restore_file_kind("dump.rdb", bytes_of(data, size));
     CHECK(restore_find_flush(bytes_of(data, size)).text.size <= size);
     buffer_clear(&routes);

@@ -18,6 +18,7 @@ pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, pytest.mark.isolated(
 
 ADMIN = "docs/operate/admin.md"
 BACKUP = "docs/operate/backup-and-restore.md"
+OFFLINE = "docs/reference/backups.md"
 BY_HAND = "docs/reference/by-hand.md"
 MEMBERSHIP = "docs/operate/membership.md"
 RECOVERY = "docs/operate/disaster-recovery.md"
@@ -185,7 +186,7 @@ def restore_single_node_twice(site):
     site.expect("a", "cp /backup/*/dump.rdb /backup", "")
     for _ in range(2):
         change_data(site)
-        site.follow(BACKUP, "Restore a single node")
+        site.follow(OFFLINE, "Restore a single node")
     site.expect("a", "cd /var/lib/hamok && echo before-restore-*/node", "before-restore-1/node before-restore-2/node")
 
 
@@ -223,7 +224,7 @@ def test_membership(prepared):
 
 
 def restore_cluster_twice(site):
-    move_aside, put_backup, start = Section(BACKUP, "Restore a cluster").sessions()
+    move_aside, put_backup, start = Section(OFFLINE, "Restore a cluster").sessions()
     system, identities = site.machines["c"].system, set()
     for _ in range(2):
         identities.add(system.read("var/lib/hamok/node"))

@@ -1,6 +1,7 @@
 """`hamok backup` with the nodes and the backups of the last release."""
 import os
 import pathlib
+import shutil
 import subprocess
 
 import pytest
@@ -32,6 +33,8 @@ def test_last_release(directory, has_shards):
         script = ["bash", directory / "old/src/tools/backup", "%s:%d" % node.address, backups]
         await_fact(lambda: succeeds(subprocess.run(script, capture_output=True, text=True, check=False)), "its script")
         (old,) = os.listdir(backups)
+        kept = shutil.copytree(backups / old, directory / "kept")
+        check("has not been upgraded" in admin.run("restore", "--yes", kept).stderr, "its nodes are not restored")
         check(old in admin.run("backup", "list", backups).stdout, "the list has the old backup")
         check("is intact: 1 keys" in admin.run("backup", "verify", backups).stdout, "it is verified")
         await_fact(lambda: succeeds(admin.run("backup", backups, "--keep", "1", "--merge")), "a new backup")
@@ -40,3 +43,6 @@ def test_last_release(directory, has_shards):
     with nodes.Cluster(build.SERVER, 1) as (node,):
         expect(Admin.of([node]).run("restore", "--yes", new).returncode, 0, "the restore")
         expect(node.do("DBSIZE"), 1, "the restored keys")
+    with shards.Shards(build.SERVER, [1, 1], spread=True) as groups:
+        expect(Admin.of(groups[1]).run("restore", "--yes", kept).returncode, 0, "the restore into shards")
+        expect([group.do("DBSIZE") for group in groups], [1, 0], "their keys")

@@ -5,6 +5,8 @@
 
 #include "src/admin/core/text.h"
 
+enum { LEVEL_OF_BARRIER = 25 };
+
 PRINTF_LIKE(3, 4)
 static bool refuse(struct restore_obstacle *obstacle, const char *next, const char *format, ...) {
     va_list arguments;
@@ -50,32 +52,84 @@ static bool lacks_disk(const struct node *node, struct bytes facts,
                                    megabytes(needed), node->name, megabytes(room));
 }
 
-bool restore_find_obstacle(const struct view *view, struct bytes info, struct bytes facts,
+static bool refuse_with(struct restore_obstacle *obstacle, const char *next, const char *command,
+                        const char *text) {
+    refuse(obstacle, next, "%s", text);
+    obstacle->command = command;
+    return true;
+}
+
+static bool moves_slots(const struct answer *leader) {
+    return answer_number(leader, "cluster_migrations_open") > 0 ||
+           text_is(text_field(buffer_bytes(&leader->rebalance), "state"), "running");
+}
+
+bool restore_find_obstacle(const struct view *view, const struct bytes *infos,
                            struct restore_obstacle *obstacle) {
-    struct bytes source = text_field(info, "source_state");
-    /* On a standalone port, cluster_enabled is 0 in cluster mode too. */
-    if (view->shard_count > 1 || text_is(text_field(info, "cluster_mode"), "1"))
-        return refuse(
-            obstacle,
-            "follow \"Restore a cluster\" in operate/backup-and-restore.md of the manual, or "
-            "for several shards \"Restore all shards\" in operate/shards.md",
-            "in cluster mode, only an offline restore is possible");
-    if (source.size > 0 && !text_is(source, "none")) {
-        *obstacle = (struct restore_obstacle){"the cluster follows a Redis, which owns its data",
-                                              "run first: ", "cut-over"};
-        return true;
+    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
+        if (node->level >= 0 && node->level < LEVEL_OF_BARRIER)
+            return refuse(obstacle,
+                          "finish the upgrade first, or use the hamok of the older release",
+                          "%s has not been upgraded", node->name);
+    struct bytes source = text_field(infos[0], "source_state");
+    if (source.size > 0 && !text_is(source, "none"))
+        return refuse_with(obstacle, "run first: ", "cut-over",
+                           "the cluster follows a Redis, which owns its data");
+    bool is_moving = false, is_unfinished = false;
+    int64_t slots = 0;
+    for (size_t i = 0; i < view->shard_count; i++) {
+        const struct answer *leader = view->shards[i].reporter;
+        struct bytes line = answer_field(leader, "own_shard");
+        slots += line.size == 0 ? SLOT_COUNT : (uint16_t)text_number(text_part(line, "slots"));
+        is_moving |= moves_slots(leader);
+        is_unfinished |= !text_is(text_field(infos[i], "restore_state"), "none");
     }
+    /* An unfinished restore stops the moves, so they would never end. */
+    if (is_moving && !is_unfinished)
+        return refuse_with(obstacle, "wait until they have moved, or cancel that. See: ", "status",
+                           "slots are moving between shards");
+    return slots != SLOT_COUNT && refuse_with(obstacle, "give each slot an owner. See: ", "status",
+                                              "the shards do not serve all slots");
+}
+
+bool restore_find_misfit(const struct view *view, size_t shard, struct bytes info,
+                         struct bytes facts, struct restore_obstacle *obstacle) {
     if (text_is(text_field(facts, "one_shard"), "yes"))
-        return refuse(obstacle, "merge the shards' files: hamok-server --merge-dumps OUT IN...",
+        return refuse(obstacle, "name the directory with the files shard-*.rdb of all shards",
                       "the file has the keys of only one shard");
-    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
+    if (view->shards[shard].line.size > 0 && size_field(facts, "indexes") > 0)
+        return refuse(obstacle,
+                      "restore it into a single group, or remove them with: hamok-server "
+                      "--convert-dump IN OUT --for redis-8 --keep-modules json,bloom,timeseries",
+                      "the file has search indexes, which shards cannot hold");
+    struct bytes state = text_field(info, "restore_state");
+    const struct node *first = view->nodes + view->shards[shard].first;
+    for (const struct node *node = first; node < first + view->shards[shard].count; node++) {
         if (lacks_memory(node, info, facts, obstacle)) return true;
         /* Without data there is nothing to lose, and the failed attempt may still occupy space. */
-        if (!text_is(text_field(info, "restore_state"), "incomplete") &&
+        if (!text_is(state, "incomplete") && !text_is(state, "loaded") &&
             lacks_disk(node, facts, obstacle))
             return true;
     }
     return false;
+}
+
+struct bytes restore_slots(const struct view *view, size_t shard) {
+    struct bytes line = answer_field(view->shards[shard].reporter, "own_shard");
+    return line.size == 0 ? BYTES("0-16383") : text_part(line, "slot_ranges");
+}
+
+bool restore_has_slots(const uint8_t owners[static SLOT_COUNT], size_t shard, struct bytes ranges) {
+    for (int first = 0, last = 0; first < SLOT_COUNT; first = ++last) {
+        while (last + 1 < SLOT_COUNT && owners[last + 1] == owners[first])
+            last++;
+        char text[24];
+        struct bytes range;
+        snprintf(text, sizeof(text), "%d-%d", first, last);
+        if (owners[first] == shard && !(text_split(&ranges, ' ', &range) && text_is(range, text)))
+            return false;
+    }
+    return ranges.size == 0;
 }
 
 static bool has_word(struct bytes words, struct bytes wanted) {
@@ -109,15 +163,6 @@ struct age restore_age(int64_t seconds) {
     return (struct age){seconds < 0 ? 0 : seconds, "seconds"};
 }
 
-int64_t restore_count_keys(struct bytes info) {
-    int64_t keys = 0;
-    for (struct bytes line; text_next_numbered(&info, "db", &line);) {
-        int64_t count = text_number(text_part(line, "keys"));
-        if (count > 0 && count < INT64_MAX - keys) keys += count;
-    }
-    return keys;
-}
-
 /* A load ends when a member is exhausted, which is 6 MB and 1/96 of its memory beyond full. The
  * pieces in flight need a part of that. */
 bool restore_risks_data(struct bytes info, struct bytes facts) {
@@ -128,14 +173,14 @@ bool restore_risks_data(struct bytes info, struct bytes facts) {
            size_field(facts, "memory_bytes") > size_field(info, "used_memory") / 2;
 }
 
-enum restore_step restore_next_step(struct bytes info, int64_t id) {
+enum restore_outcome restore_outcome(struct bytes info, int64_t id, bool has_resumed) {
     struct bytes result = text_field(info, "restore_result");
     int64_t latest = text_number(text_field(info, "restore_id"));
-    if (id != 0 && latest > id) return RESTORE_STEP_OVERRULED;
-    if (text_is(result, "running")) return RESTORE_STEP_WAIT;
-    if (id == 0 || latest < id || text_is(result, "interrupted")) return RESTORE_STEP_BEGIN;
-    if (text_is(result, "completed")) return RESTORE_STEP_DONE;
-    return text_is(result, "failed") ? RESTORE_STEP_REJECTED : RESTORE_STEP_OVERRULED;
+    if (id != 0 && latest > id) return OUTCOME_OVERRULED;
+    if (text_is(result, "running")) return OUTCOME_RUNNING;
+    if (id == 0 || latest < id || text_is(result, "interrupted") || has_resumed)
+        return OUTCOME_OVER;
+    return text_is(result, "failed") ? OUTCOME_REJECTED : OUTCOME_OVERRULED;
 }
 
 enum file_kind restore_file_kind(const char *path, struct bytes head) {

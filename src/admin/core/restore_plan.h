@@ -15,10 +15,18 @@ struct restore_obstacle {
     const char *command; /* of hamok, which completes `next`; or NULL */
 };
 
-/* Why the cluster cannot take a file of which `facts` is the output of --check-dump. With empty
- * facts, only the cluster is checked. `info` is the leader's. False if nothing is in the way. */
-bool restore_find_obstacle(const struct view *view, struct bytes info, struct bytes facts,
+/* Why the cluster cannot be restored. Each shard must have a leader. `infos` has the INFO of each
+ * shard's leader. False if nothing is in the way. */
+bool restore_find_obstacle(const struct view *view, const struct bytes *infos,
                            struct restore_obstacle *obstacle);
+/* Why a shard cannot take its part, of which `facts` is the output of --check-dump. */
+bool restore_find_misfit(const struct view *view, size_t shard, struct bytes info,
+                         struct bytes facts, struct restore_obstacle *obstacle);
+
+/* The shard's ranges of slots, such as "0-99 200-299", by its own report. */
+struct bytes restore_slots(const struct view *view, size_t shard);
+/* Whether these ranges are the shard's slots. `owners` has the shard of each slot. */
+bool restore_has_slots(const uint8_t owners[static SLOT_COUNT], size_t shard, struct bytes ranges);
 
 enum restore_origin {
     ORIGIN_UNKNOWN,
@@ -43,23 +51,21 @@ static inline bool restore_is_future(int64_t time_ms, int64_t now_ms) {
     return time_ms - now_ms > 2000;
 }
 
-/* The keys of all databases in INFO. */
-int64_t restore_count_keys(struct bytes info);
-
 /* Whether the cluster may lack the memory both for the file and for its present data. Scripts and
  * overwrites can fill a node further than a load can. `info` is the leader's. */
 bool restore_risks_data(struct bytes info, struct bytes facts);
 
-enum restore_step {
-    RESTORE_STEP_BEGIN,
-    RESTORE_STEP_WAIT,
-    RESTORE_STEP_DONE,
-    RESTORE_STEP_REJECTED,
-    RESTORE_STEP_OVERRULED, /* another client has cancelled it, or has begun a later one */
+/* Of an attempt in one shard. With several, the last one in this list applies. */
+enum restore_outcome {
+    OUTCOME_OVER, /* the next attempt may begin */
+    OUTCOME_REJECTED,
+    OUTCOME_RUNNING,
+    OUTCOME_OVERRULED, /* another client has cancelled it, or has begun a later one */
 };
 
-/* `info` is the leader's, and `id` is the reply to our last BEGIN, or 0. */
-enum restore_step restore_next_step(struct bytes info, int64_t id);
+/* `info` is the leader's, and `id` is the reply to our last PAUSE, or 0. `has_resumed`: we have
+ * sent RESUME since, which cancels a restore that has deleted nothing. */
+enum restore_outcome restore_outcome(struct bytes info, int64_t id, bool has_resumed);
 
 enum file_kind { FILE_OTHER, FILE_AOF, FILE_COMPRESSED };
 

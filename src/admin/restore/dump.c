@@ -35,6 +35,13 @@ const char *dump_newest_backup(const char *directory) {
     return newest;
 }
 
+const char *const *dump_files(const char *path) {
+    static const char *single[2];
+    const char *const *files = file_list(path, "shard-*.rdb");
+    single[0] = path;
+    return *files != NULL ? files : single;
+}
+
 static const char *find_in_directory(const char *directory) {
     if (has_entry(directory, "appendonlydir") || has_entry(directory, "appendonly.aof"))
         fail(formatted("name its dump.rdb if you mean that. Otherwise %s", aof_advice),
@@ -43,7 +50,7 @@ static const char *find_in_directory(const char *directory) {
     if (newest != NULL)
         fail(formatted("name one. For the newest, run: %s", HAMOK("restore", newest)),
              "%s is a directory of backups", directory);
-    bool has_shards = *file_list(directory, "shard-*.rdb") != NULL;
+    bool has_shards = *dump_files(directory) != directory;
     if (has_shards && has_entry(directory, "dump.rdb") && !has_entry(directory, "manifest.txt"))
         fail("name the dump.rdb, or move it elsewhere",
              "%s has both a dump.rdb and files of shards", directory);
@@ -102,24 +109,9 @@ static bool read_piece(struct dump *dump, size_t index, struct bytes *piece) {
     return size >= 0;
 }
 
-/* The description is read by name, so it is that of the open file only if the name still is. */
-static bool try_to_open(struct dump *dump) {
-    struct stat opened, named;
-    dump->fd = open(dump->path, O_RDONLY); /* dump_check() passes it on. */
-    if (dump->fd < 0 || fstat(dump->fd, &opened) != 0) fail_to_read(dump->path);
-    dump->size = opened.st_size;
-    dump->description = backup_describe(dump->path);
-    if (stat(dump->path, &named) == 0 && named.st_ino == opened.st_ino &&
-        memcmp(&named.st_mtim, &opened.st_mtim, sizeof(named.st_mtim)) == 0)
-        return true;
-    close(dump->fd);
-    return false;
-}
-
-struct dump dump_open(const char *path) {
-    struct dump dump = {.path = path};
-    if (!try_to_open(&dump) && !try_to_open(&dump))
-        fail("wait until it is complete, and repeat the command", "%s is being written", path);
+struct dump dump_of(const char *path, int fd) {
+    struct dump dump = {.path = path, .fd = fd, .size = lseek(fd, 0, SEEK_END)};
+    if (dump.size < 0 || lseek(fd, 0, SEEK_SET) < 0) fail_to_read(path);
     for (size_t i = 0; i < dump_piece_count(&dump); i++) {
         struct bytes piece;
         if (!read_piece(&dump, i, &piece)) fail("check its disk", "%s", dump.error);
@@ -127,6 +119,21 @@ struct dump dump_open(const char *path) {
         buffer_append_u64(&dump.hashes, hash_bytes(piece, 0));
     }
     return dump;
+}
+
+/* The description is read by name, so it is that of the open file only if the name still is. */
+struct dump dump_open(const char *path, struct backup_description *description) {
+    for (int attempt = 0; attempt < 2; attempt++) {
+        struct stat opened, named;
+        int fd = open(path, O_RDONLY); /* dump_check() passes it on. */
+        if (fd < 0 || fstat(fd, &opened) != 0) fail_to_read(path);
+        *description = backup_describe(path);
+        if (stat(path, &named) == 0 && named.st_ino == opened.st_ino &&
+            memcmp(&named.st_mtim, &opened.st_mtim, sizeof(named.st_mtim)) == 0)
+            return dump_of(path, fd);
+        close(fd);
+    }
+    fail("wait until it is complete, and repeat the command", "%s is being written", path);
 }
 
 void dump_close(struct dump *dump) {

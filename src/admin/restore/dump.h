@@ -8,7 +8,10 @@ enum { DUMP_PIECE_BYTES = 512 << 10 };
 /* The file that the user means by a file or a backup's directory, or that directory if it has a
  * file for each shard. NULL if it can be read only once, like "-" or a pipe. */
 const char *dump_find(const char *argument);
-/* Copies such an argument to `fd`, durably. */
+/* The RDB files of such a result, and then NULL: `path` itself, or those in it. Valid until the
+ * next call, or that of file_list(). */
+const char *const *dump_files(const char *path);
+/* Copies an argument that can be read only once to `fd`, durably. */
 void dump_spool(const char *argument, int fd, const char *path);
 
 /* The contents that a file had when it was opened. The descriptor outlasts a save that replaces the
@@ -18,12 +21,13 @@ struct dump {
     int fd;
     int64_t size;
     struct buffer hashes; /* a uint64_t for each piece */
-    struct backup_description description;
-    const char *error; /* why its contents can no longer be read, or NULL */
+    const char *error;    /* why its contents can no longer be read, or NULL */
 };
 
 /* Reads the whole file. It refuses an AOF and a compressed file, with the way out. */
-struct dump dump_open(const char *path);
+struct dump dump_open(const char *path, struct backup_description *description);
+/* The same for an open file, which it takes over. `path` is only for messages. */
+struct dump dump_of(const char *path, int fd);
 void dump_close(struct dump *dump);
 size_t dump_piece_count(const struct dump *dump);
 /* The piece is valid until the next call. False with dump->error. */

@@ -51,14 +51,29 @@ static const char *remote_word(const char *word) {
     return shell_word(shell_word(word));
 }
 
-void history_advise_pipe(const struct invocation *invocation, const char *host, const char *cause) {
+static const char *remote_export(const struct invocation *invocation, const char *host) {
     const char *option = moment_option(invocation), *value = invocation_option(invocation, option);
     const char *directory = invocation_option(invocation, "--data-dir");
     if (value[0] != '\0') option = formatted("%s %s", option, remote_word(value));
     if (directory != NULL) option = formatted("%s --data-dir %s", option, remote_word(directory));
-    fail(formatted("where the set-up directory is, run: ssh root@%s hamok restore %s --stdout | %s",
-                   host, option, HAMOK("restore", "-")),
+    return formatted("ssh root@%s hamok restore %s --stdout", shell_word(host), option);
+}
+
+void history_advise_pipe(const struct invocation *invocation, const char *host, const char *cause) {
+    fail(formatted("where the set-up directory is, run: %s | %s", remote_export(invocation, host),
+                   HAMOK("restore", "-")),
          "%s", cause);
+}
+
+void history_advise_shards(const struct invocation *invocation, const struct view *view) {
+    if (invocation_option(invocation, "--before") != NULL)
+        misuse("use --until or --before-flush", "an entry belongs to only one of the shards");
+    const char *steps = "mkdir hamok-history";
+    for (size_t i = 0; i < view->shard_count; i++)
+        steps = formatted("%s && %s > hamok-history/shard-%zu.rdb", steps,
+                          remote_export(invocation, view_leader(view, i)->address.host), i);
+    fail(formatted("run: %s && %s", steps, HAMOK("restore", "hamok-history")),
+         "each shard has its own history, so this needs an export from each");
 }
 
 /* --- The data directory ----------------------------------------------------------------------- */

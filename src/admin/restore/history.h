@@ -11,6 +11,9 @@ bool history_is_requested(const struct invocation *invocation);
 _Noreturn void history_advise_pipe(const struct invocation *invocation, const char *host,
                                    const char *cause);
 
+/* Ends the program with the commands that restore from the histories of several shards. */
+_Noreturn void history_advise_shards(const struct invocation *invocation, const struct view *view);
+
 /* The data directory of one of these members, or else the program ends. */
 const char *history_find_directory(const struct invocation *invocation, const struct target *target,
                                    const struct view *view);

@@ -1,34 +1,39 @@
-/* load.h: the steps of RAFT RESTORE in one Raft group, on a connection to its leader.
+/* load.h: the steps of RAFT RESTORE in all shards, on one connection to each leader.
  *
- * The group ends a restore whose connection closes, so no request is repeated. A step that fails
- * sets `error`. Then call load_await(), which reads the outcome from whichever node leads by then.
- * An error that would last ends the program with the way out (way_out.h). */
+ * A shard ends a restore whose connection closes, so no request is repeated. A step that fails sets
+ * `error`. Then call load_await(), which reads the outcome from whichever nodes lead by then. An
+ * error that would last ends the program with the way out (way_out.h). */
 #pragma once
 
 #include "src/admin/client/target.h"
+#include "src/admin/core/restore_barrier.h"
 #include "src/admin/core/restore_plan.h"
-#include "src/admin/restore/dump.h"
+#include "src/admin/restore/parts.h"
 
-struct load {             /* Set `target`, and zero the rest. */
-    struct target target; /* its seeds are the group's members */
+struct load_shard {
     struct address leader;
     struct connection *connection;
-    int64_t id;        /* of the last BEGIN, or 0 */
-    struct bytes info; /* the leader's last INFO */
-    const char *error;
+    int64_t id;           /* of the last PAUSE, or 0 */
+    struct bytes info;    /* the leader's last INFO */
+    size_t sent, awaited; /* pieces, and replies that are due */
 };
 
-/* Connects to the leader once no restore runs. Returns what has become of the restore `id`. */
-enum restore_step load_await(struct load *load);
-/* Pauses the writes, unless an earlier attempt has deleted the data. Updates `info`. */
-bool load_begin(struct load *load, const struct dump *dump) MUST_USE;
-/* Updates `info`, and keeps the restore alive. */
-bool load_refresh(struct load *load) MUST_USE;
-/* Resumes the writes, before load_send(). */
-void load_cancel(struct load *load);
-/* Deletes the data, and loads the file. True if the restore is complete. */
-bool load_send(struct load *load, struct dump *dump) MUST_USE;
-void load_disconnect(struct load *load);
+struct load {                  /* Set the first two, and zero the rest. */
+    struct target target;      /* its seeds are the cluster's members */
+    const struct view *view;   /* from before the restore. Each shard has a leader */
+    struct load_shard *shards; /* in the order of that view */
+    const char *error;
+    bool has_resumed; /* RESUME was sent since the last PAUSE */
+    bool is_hopeless; /* another attempt would end in the same error */
+};
 
-/* Whether `info` has this restore_state. */
-bool load_is_in(const struct load *load, const char *state);
+/* Connects to the leaders once no restore runs. Returns what has become of the last attempt. */
+enum restore_outcome load_await(struct load *load);
+/* Does the barrier's step in all shards, and advances it. */
+bool load_step(struct load *load, struct barrier *barrier, struct parts *parts) MUST_USE;
+/* Updates each `info`, and keeps the restore alive. False if it has ended. */
+bool load_keep_alive(struct load *load) MUST_USE;
+/* Ends the restore early, and resumes the writes. All data must be intact. */
+bool load_resume(struct load *load) MUST_USE;
+/* Ends the attempt, and forgets it. */
+void load_clear(struct load *load);

@@ -2,13 +2,12 @@
 #pragma once
 
 #include "src/admin/client/request.h"
-#include "src/admin/restore/dump.h"
+#include "src/admin/restore/parts.h"
 
 struct restore_question {
-    const struct dump *dump;
-    struct bytes facts; /* of dump_check() */
+    const struct parts *parts; /* after parts_check() */
     const struct view *view;
-    struct remote *leader; /* is disconnected before the program waits for the user */
+    struct remote *leader; /* of slot 0; is disconnected before the program waits for the user */
     bool has_yes;
 };
 

@@ -1,8 +1,8 @@
 /* split.c: see split.h. */
 #include "src/admin/restore/split.h"
 
-#include "src/admin/files.h"
 #include "src/admin/programs.h"
+#include "src/admin/restore/dump.h"
 #include "src/admin/terminal.h"
 
 static void add_words(struct buffer *list, const char *const *words) {
@@ -17,8 +17,7 @@ bool split_backup(const char *backup, const struct split_part *parts, size_t cou
     for (size_t i = 0; i < count; i++)
         add_words(&words, WORDS("--part", formatted("%d", parts[i].fd),
                                 formatted("%.*s", SPAN(parts[i].slots))));
-    const char *const *files = file_list(backup, "shard-*.rdb");
-    add_words(&words, *files != NULL ? files : WORDS(backup));
+    add_words(&words, dump_files(backup));
     buffer_append(&words, &(const char *){NULL}, sizeof(const char *));
     int status = program_run((const char *const *)words.data, NULL);
     buffer_clear(&words);

@@ -25,7 +25,7 @@ from harness.waits import await_fact
 KEYS = 1500
 BACKUP = "backup-20231114T221320Z-250-1a2b3c4d"
 MODULE_ADVICE = "hamok set enabled-modules none"
-BEGIN, FIRST_PIECE, SECOND_PIECE = ("BEGIN", 1), ("DATA", 1), ("DATA", 2)  # requests
+PAUSE, FIRST_PIECE, SECOND_PIECE = ("PAUSE", 1), ("DATA", 1), ("DATA", 2)  # requests
 
 
 def dump_of_redis(script, *arguments):
@@ -138,12 +138,13 @@ def test_refusals(node, dump):
         expect_run(admin.run("restore", dump, "--yes"), 1, "follows a Redis", "hamok cut-over --url")
 
 
-def test_cluster_mode_is_refused(dump):
-    with nodes.Cluster(build.SERVER, 1, ["--cluster-enabled", "yes"], standalone=True) as (node,):
-        for _, port in node.address, node.standalone:
-            done = Admin("--url", f"redis://127.0.0.1:{port}").run("restore", dump, "--yes")
-            expect_run(done, 1, "only an offline restore", "Restore a cluster")
-            expect(done.stdout, "", "the steps before the refusal")
+def test_one_group_in_cluster_mode(dump):
+    with nodes.Cluster(build.SERVER, 1, ["--cluster-enabled", "yes"]) as (node,):
+        admin = Admin.of([node])
+        expect_run(admin.run("restore", dump, "--yes"), 0)
+        expect(node.do("DBSIZE"), KEYS, "the keys")
+        expect_run(admin.run("restore", *pathlib.Path(admin.directory).glob("hamok-restore/*"), "--yes"), 0)
+        expect(node.do("DBSIZE"), 0, "the earlier data")
 
 
 def test_file_changes_during_the_question(node):
@@ -226,7 +227,7 @@ def test_killed_before_each_request(node, dump):
             check(f"round {rounds - 1}.".encode() in safety_backups(admin)[-1].read_bytes() or rounds == 1,
                   "the newest safety backup has the earlier data")
             node.do("EVAL", "redis.call('flushall') redis.call('set', 'old', ARGV[1])", 0, f"round {rounds}.")
-    expect((rounds, node.do("DBSIZE")), (11, KEYS), "the requests, and the uninterrupted run")
+    expect((rounds, node.do("DBSIZE")), (16, KEYS), "the requests, and the uninterrupted run")
 
 
 @pytest.mark.no_sanitizers
@@ -238,7 +239,7 @@ def test_ctrl_c(node, dump):
             await_state(node, state)
             program.send_signal(signal.SIGINT)
         return admin.run_paused(request, press, "restore", dump, "--yes")
-    expect_run(interrupt(BEGIN, "none"), -signal.SIGINT, "nothing was changed")
+    expect_run(interrupt(PAUSE, "none"), -signal.SIGINT, "nothing was changed")
     done = interrupt(SECOND_PIECE, "loading")
     (safety,) = safety_backups(admin)
     expect_run(done, -signal.SIGINT, f"-LOADING until you run: hamok restore {dump}", safety.parent.name)
@@ -269,7 +270,7 @@ def test_leader_is_killed(dump, request_number):
         leader.do("SET", "old", 1)
 
         def kill(_):
-            await_state(follower, "loading" if request_number == SECOND_PIECE else "paused")
+            await_state(follower, "paused" if request_number[0] == "SYNC" else "loading")
             leader.kill()
         admin = Admin.of([leader])
         with reading(follower):

@@ -185,7 +185,7 @@ def test_manual(directory):
             manual.follow(Section(PAGE, "Restore to a given time").sessions()[-1])
             manual.follow(Section(PAGE, "Keep the writes after a FLUSHALL").steps())
         check(not manual.samples["--before 5312:7"].endswith(":0"), "the entry has an earlier write")
-        stop, place, start = Section(PAGE, "Restore a cluster").sessions()
+        stop, place, start = Section("docs/reference/backups.md", "Restore a cluster").sessions()
         for machine in "abc":
             manual.follow(stop, machine)
         manual.follow(place + start)

@@ -9,7 +9,12 @@ static const struct {
     const char *a, *b, *facts, *text;
 } obstacle_cases[] = {
     {"", "", "", ""},
-    {"cluster_enabled:0\ncluster_mode:1", "", "", "cluster mode"},
+    {"cluster_mode:1", "", "indexes: 1", ""},
+    {"own_shard:id=1,slots=16384", "", "indexes: 1", "search indexes"},
+    {"own_shard:id=1,slots=16383", "", "", "all slots"},
+    {"cluster_migrations_open:1", "", "", "slots are moving"},
+    {"cluster_migrations_open:1\nrestore_state:held", "", "", ""},
+    {"", "hamok_version:0.24.0", "", "b has not been upgraded"},
     {"source_state:streaming", "", "", "follows a Redis"},
     {"source_state:none\nrestore_state:incomplete", "", "one_shard: no", ""},
     {"", "", "one_shard: yes", "only one shard"},
@@ -26,11 +31,12 @@ static const struct {
 static void add_answer(struct view *view, int id, const char *lines) {
     struct answer *answer = view_add_answer(view, &(struct address){{(char)('a' + id - 1)}, 1});
     answer->failure = FAILURE_NONE;
-    buffer_append_format(&answer->info,
-                         "raft_node_id:%d\nraft_role:%s\nraft_num_nodes:2\n"
-                         "raft_node1:id=1,addr=a,port=1\nraft_node2:id=2,addr=b,port=1\n"
-                         "raft_memory_limit_node:1\nraft_memory_limit_bytes:1000\n%s",
-                         id, id == 1 ? "leader" : "follower\nraft_node_role:witness", lines);
+    buffer_append_format(
+        &answer->info,
+        "raft_node_id:%d\nraft_role:%s\nraft_num_nodes:2\n"
+        "raft_node1:id=1,addr=a,port=1\nraft_node2:id=2,addr=b,port=1\n"
+        "restore_state:none\nraft_memory_limit_node:1\nraft_memory_limit_bytes:1000\n%s",
+        id, id == 1 ? "leader" : "follower\nraft_node_role:witness", lines);
 }
 
 Test(restore_plan, refuses_only_what_cannot_work) {
@@ -40,8 +46,10 @@ Test(restore_plan, refuses_only_what_cannot_work) {
         add_answer(&view, 2, obstacle_cases[i].b);
         view_build(&view, 0);
         struct restore_obstacle obstacle = {0};
-        bool is_refused = restore_find_obstacle(&view, buffer_bytes(&view.answers[0].info),
-                                                bytes_of_text(obstacle_cases[i].facts), &obstacle);
+        struct bytes info = buffer_bytes(&view.answers[0].info);
+        bool is_refused =
+            restore_find_obstacle(&view, &info, &obstacle) ||
+            restore_find_misfit(&view, 0, info, bytes_of_text(obstacle_cases[i].facts), &obstacle);
         cr_expect(is_refused == (obstacle_cases[i].text[0] != '\0') &&
                       strstr(obstacle.text, obstacle_cases[i].text) != NULL,
                   "case %zu: %s", i, obstacle.text);
@@ -93,8 +101,6 @@ Test(restore_plan, gives_the_figures_of_the_question) {
         cr_expect(age.count == cases[i].age.count && strcmp(age.unit, cases[i].age.unit) == 0,
                   "case %zu", i);
     }
-    cr_expect_eq(restore_count_keys(BYTES("# Keyspace\r\n")), 0);
-    cr_expect_eq(restore_count_keys(BYTES("db0:keys=3,expires=1\r\ndb12:keys=4,expires=0\r\n")), 7);
     cr_expect_not(restore_is_future(12000, 10000));
     cr_expect(restore_is_future(12001, 10000));
 }
@@ -126,24 +132,49 @@ Test(restore_plan, keeps_data_that_may_not_fit_again) {
 static const struct {
     const char *result;
     int64_t id;
-    enum restore_step step;
-} step_cases[] = {
-    {"completed", 0, RESTORE_STEP_BEGIN},     {"failed", 0, RESTORE_STEP_BEGIN},
-    {"running", 0, RESTORE_STEP_WAIT},        {"running", 7, RESTORE_STEP_WAIT},
-    {"completed", 7, RESTORE_STEP_DONE},      {"interrupted", 7, RESTORE_STEP_BEGIN},
-    {"failed", 7, RESTORE_STEP_REJECTED},     {"cancelled", 7, RESTORE_STEP_OVERRULED},
-    {"discarded", 7, RESTORE_STEP_OVERRULED}, {"completed", 6, RESTORE_STEP_OVERRULED},
-    {"running", 6, RESTORE_STEP_OVERRULED},   {"completed", 8, RESTORE_STEP_BEGIN},
+    enum restore_outcome outcome;
+    bool has_resumed;
+} outcome_cases[] = {
+    {"completed", 0, OUTCOME_OVER},
+    {"failed", 0, OUTCOME_OVER},
+    {"running", 0, OUTCOME_RUNNING},
+    {"running", 7, OUTCOME_RUNNING},
+    {"completed", 7, OUTCOME_OVER, true},
+    {"cancelled", 7, OUTCOME_OVER, true},
+    {"cancelled", 6, OUTCOME_OVERRULED, true},
+    {"interrupted", 7, OUTCOME_OVER},
+    {"failed", 7, OUTCOME_REJECTED},
+    {"cancelled", 7, OUTCOME_OVERRULED},
+    {"discarded", 7, OUTCOME_OVERRULED},
+    {"completed", 6, OUTCOME_OVERRULED},
+    {"running", 6, OUTCOME_OVERRULED},
+    {"completed", 8, OUTCOME_OVER},
 };
 
-Test(restore_plan, derives_the_step_from_the_outcome) {
-    for (size_t i = 0; i < COUNT_OF(step_cases); i++) {
+Test(restore_plan, reads_the_outcome_of_an_attempt) {
+    for (size_t i = 0; i < COUNT_OF(outcome_cases); i++) {
         struct buffer info = {0};
-        buffer_append_format(&info, "restore_id:7\r\nrestore_result:%s\r\n", step_cases[i].result);
-        cr_expect_eq(restore_next_step(buffer_bytes(&info), step_cases[i].id), step_cases[i].step,
-                     "case %zu", i);
+        buffer_append_format(&info, "restore_id:7\r\nrestore_result:%s\r\n",
+                             outcome_cases[i].result);
+        cr_expect_eq(
+            restore_outcome(buffer_bytes(&info), outcome_cases[i].id, outcome_cases[i].has_resumed),
+            outcome_cases[i].outcome, "case %zu", i);
         buffer_clear(&info);
     }
+}
+
+Test(restore_plan, notices_moved_slots) {
+    static const struct {
+        size_t shard;
+        const char *ranges;
+        bool is_equal;
+    } cases[] = {{0, "0-4 6-16383", true}, {1, "5-5", true},  {2, "", true},
+                 {0, "0-16383", false},    {0, "0-4", false}, {1, "5-5 7-7", false},
+                 {1, "", false},           {2, "5-5", false}};
+    uint8_t owners[SLOT_COUNT] = {[5] = 1};
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        cr_expect_eq(restore_has_slots(owners, cases[i].shard, bytes_of_text(cases[i].ranges)),
+                     cases[i].is_equal, "case %zu", i);
 }
 
 static const struct {

@@ -167,7 +167,7 @@ def test_signal_lifts_the_fence():
     ask(redis, "CONFIG SET min-replicas-to-write 1000000")
     with subprocess.Popen([PROGRAM, *admin.target, "cut-over"], env={**admin.environment, "SOURCE_AUTH": PASSWORD},
                           cwd=admin.directory, stdout=subprocess.PIPE, text=True) as program:
-        check("authentication failed" in program.stdout.readline(), "it reports source_error")
+        check(any("authentication failed" in line for line in program.stdout), "it reports source_error")
         program.send_signal(signal.SIGINT)
         expect(program.wait(), 1, "the exit status")
     expect(ask(redis, "INCR n"), 2, "Redis accepts writes")

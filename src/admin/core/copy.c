@@ -93,7 +93,7 @@ bool copy_setting_differs(const char *name, const char *theirs, const char *ours
 }
 
 int64_t copy_sync_seconds(struct bytes theirs, struct bytes delay) {
-    enum { BYTES_PER_SECOND = 50 << 20 };
+    enum { BYTES_PER_SECOND = 25 << 20 };
     return 1 + number(theirs, "used_memory_dataset") / BYTES_PER_SECOND +
            (text_number(delay) > 0 ? text_number(delay) % INT32_MAX : 0);
 }

@@ -47,6 +47,9 @@ simulator_sources = files(
   'shards/own_keys.c',
   'shards/ownership.c',
   'shards/relay.c',
+  'shards/restore_checks.c',
+  'shards/restore_pipes.c',
+  'shards/restores.c',
   'shards/routing.c',
   'shards/splitting.c',
   'shards/standalone.c',
@@ -59,10 +62,11 @@ simulator_sources = files(
   'witness_stages.c',
   'world.c',
   '../torture/news.c',
+  '../unit/fixtures/restore_box.c',
 )
 if units
   simulator_sources = run_command(write_units, simulator_sources, check: true).stdout().strip().split('\n')
 endif
 executable('simulate', simulator_sources,
-  include_directories: root, dependencies: [replica, cluster_fixtures, fast_link],
+  include_directories: root, dependencies: [replica, admin_core, cluster_fixtures, fast_link],
   override_options: ['optimization=1'])

@@ -9,6 +9,7 @@
 #include "tests/simulator/shards/backups.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/limits.h"
+#include "tests/simulator/shards/restores.h"
 #include "tests/simulator/shards/standalone.h"
 #include "tests/simulator/witnesses.h"
 #include "tests/simulator/world.h"
@@ -29,8 +30,7 @@ static uint64_t clock_of(const struct node *node, uint64_t world_us) {
     return node->clock_offset_us + world_us * node->clock_rate / CLOCK_RATE_ONE;
 }
 
-/* The first moment of the world at which the node's clock shows `us`. */
-static uint64_t world_time_of(const struct node *node, uint64_t us) {
+uint64_t node_world_us(const struct node *node, uint64_t us) {
     if (us == UINT64_MAX) return UINT64_MAX;
     if (us <= node->clock_offset_us) return 0;
     return ((us - node->clock_offset_us) * CLOCK_RATE_ONE + node->clock_rate - 1) /
@@ -201,6 +201,7 @@ void node_kill(struct world *world, struct node *node, bool power_loss) {
     roles_node_stops(node);
     if (node->damage_is_due || node->vote_goes) damage_strike(world, node);
     clients_node_stopped(world, node->id);
+    pipes_node_stops(world, node);
     replica_destroy(node->replica);
     node->replica = NULL;
     drop_snapshot(node);
@@ -223,6 +224,7 @@ void world_black_out(struct world *world) {
 void node_clear(struct world *world, struct node *node) {
     if (node->replica != NULL) {
         add_statistics(world, node);
+        pipes_node_stops(world, node);
         replica_destroy(node->replica);
     }
     clear_inbox(node);
@@ -524,6 +526,7 @@ static bool send_packet(struct world *world, struct node *node) {
 static bool write_output(struct world *world, struct node *node) {
     struct session *session = replica_next_dirty(node->replica);
     if (session == NULL) return false;
+    if (pipes_hear(world, node, session)) return true;
     if (session->owner == NULL && world->memory != NULL) {
         node_memory_hear(world, node, session);
         return true;
@@ -714,6 +717,7 @@ static void step(struct world *world, struct node *node) {
         break;
     case PHASE_TURN_END:
         if (world->memory == NULL) report_memory(world, node);
+        pipes_tend(world, node);
         replica_turn_end(node->replica, node_moment(world, node));
         checks_node(world, node);
         slow_entries_check(world, node);
@@ -851,11 +855,13 @@ void node_run(struct world *world, struct node *node) {
 uint64_t node_due_us(struct world *world, const struct node *node) {
     if (node->replica == NULL) return UINT64_MAX;
     if (node->phase != PHASE_IDLE) return node->ready_us;
-    uint64_t due_us = world_time_of(node, replica_deadline_us(node->replica));
+    uint64_t due_us = node_world_us(node, replica_deadline_us(node->replica));
     uint64_t disk_us = simulated_disk_deadline_us(node->disk);
     if (disk_us < due_us) due_us = disk_us;
     uint64_t memory_us = world->memory == NULL ? UINT64_MAX : node_memory_due_us(world, node);
     if (memory_us < due_us) due_us = memory_us;
+    uint64_t pipes_us = pipes_due_us(world, node);
+    if (pipes_us < due_us) due_us = pipes_us;
     if (node->inbox_count > 0 || node->has_appended || clients_readable(world, node->id) != NULL)
         due_us = 0;
     return due_us > node->ready_us ? due_us : node->ready_us;

@@ -2,6 +2,7 @@
 #include "tests/simulator/planted.h"
 
 #include "src/replica/state/free_memory.h"
+#include "src/replica/state/source_planted.h"
 #include "storages/core/cluster/shard_planted.h"
 #include "storages/search/index/host.h"
 
@@ -11,6 +12,7 @@
 #define IN_SEARCH(BIT) .search = SEARCH_PLANTED_##BIT
 #define IN_MEMORY(BIT) .memory = MEMORY_PLANTED_##BIT
 #define IN_SHARDS(BIT) .shards = SHARD_PLANTED_##BIT
+#define IN_RESTORE(BIT) .restore = SOURCE_PLANTED_##BIT
 #define IN_GATEWAY(BIT) .gateway = GATEWAY_PLANTED_##BIT
 #define IN_WITNESS(BIT) .witness = WITNESS_PLANTED_##BIT, .needs_witnesses = true
 #define IN_WITNESS_CORE(BIT) .raft = RAFT_PLANTED_WITNESS_##BIT, .needs_witnesses = true
@@ -123,6 +125,9 @@ const struct planted_bug planted_bugs[] = {
     {"order-twice", "balancing", IN_SHARDS(ORDER_TWICE), .seeds_max = 20},
     {"stale-measures", "balancing", IN_SHARDS(STALE_MEASURES), .seeds_max = 60},
     {"drain-ends-early", "balancing", IN_SHARDS(DRAIN_ENDS_EARLY), .seeds_max = 300},
+    {"restore-resumes-empty", "restores", IN_RESTORE(RESUME_EMPTY), .seeds_max = 40},
+    {"restore-serves-loaded", "restores", IN_RESTORE(SERVE_LOADED), .seeds_max = 80},
+    {"restore-hold-ends", "restores", IN_RESTORE(HOLD_ENDS), .seeds_max = 40},
     {"route-after-timeout", "gateway", IN_GATEWAY(ROUTE_AFTER_TIMEOUT), .seeds_max = 120},
     {"replies-on-leader", "gateway", IN_GATEWAY(REPLIES_ON_LEADER), .seeds_max = 120},
     {"write-overtakes", "gateway", IN_GATEWAY(WRITE_OVERTAKES), .seeds_max = 400},

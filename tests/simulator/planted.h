@@ -17,6 +17,7 @@ struct planted_bug {
     uint32_t witness; /* bits of enum witness_planted */
     uint32_t search;  /* bits of enum search_planted; these bugs are sought with --search */
     uint32_t gateway; /* bits of enum gateway_planted; these bugs are sought with --standalone */
+    uint32_t restore; /* bits of enum source_planted; sought in the runs of shards/restores.h */
     uint32_t memory;  /* bits of enum memory_planted; these bugs are sought with --memory */
     bool needs_witnesses;    /* the other bugs are sought in seeds without them */
     bool needs_sieges;       /* it is sought with --sieges */

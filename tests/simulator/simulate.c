@@ -49,6 +49,8 @@ static void usage(void) {
         "options: --nodes 1|3|5   instead of what the seed says\n"
         "         --shards        two or three Raft groups that move slots between them\n"
         "         --standalone    the same, with clients that stay on one node\n"
+        "         --restores      with either: every seed restores all shards, instead of one in "
+        "12\n"
         "         --sieges        every seed that is not calm has sieges, instead of one in five\n"
         "         --slow-nodes    most faults are pauses, and a fault that stays is a slow disk\n"
         "         --forced-skips  a command is skipped that a partitioned node has applied\n"
@@ -271,6 +273,7 @@ static uint64_t report(const struct options *options, const struct totals *total
         bool is_rare = options->seconds != 0 || lacks_witness_seeds(totals, rows[i].name) ||
                        (is_seldom && totals->seeds < FEW_SEEDS) ||
                        totals->seeds < SHORT_RUN_SEEDS ||
+                       (options->world.has_restores && strncmp(rows[i].name, "restore", 7) != 0) ||
                        (options->world.has_standalone && totals->seeds < FEW_STANDALONE_SEEDS) ||
                        (options->world.has_search && totals->seeds < FEW_SEEDS &&
                         strncmp(rows[i].name, "queries_", 8) != 0);
@@ -315,6 +318,7 @@ static void complain(const struct options *options, uint64_t seed,
     if (options->world.has_search) printf(" --search");
     if (options->world.has_wipes) printf(" --wipes");
     if (options->world.has_memory) printf(" --memory");
+    if (options->world.has_restores) printf(" --restores");
     if (options->world.has_sieges) printf(" --sieges");
     if (options->world.has_slow_nodes) printf(" --slow-nodes");
     if (options->world.forces_skips) printf(" --forced-skips");
@@ -457,7 +461,8 @@ static int run_one(const struct options *options) {
 /* The kind of seeds in which it is sought. */
 static void choose_seeds_for(struct world_options *world, const struct planted_bug *bug) {
     world->has_standalone |= bug->gateway != 0;
-    world->has_shards |= bug->shards != 0 || bug->gateway != 0;
+    world->has_shards |= bug->shards != 0 || bug->gateway != 0 || bug->restore != 0;
+    world->has_restores |= bug->restore != 0;
     world->has_search |= bug->search != 0;
     world->has_memory |= bug->memory != 0;
     world->has_sieges |= bug->needs_sieges;
@@ -475,6 +480,7 @@ static void plant(struct world_options *world, const struct planted_bug *bug) {
     world->planted_journal = bug->journal;
     world->planted_search = bug->search;
     world->planted_gateway = bug->gateway;
+    world->planted_restore = bug->restore;
     world->planted_memory = bug->memory;
 }
 
@@ -548,7 +554,7 @@ static int find_planted(const struct options *options) {
         const struct planted_bug *bug = &planted_bugs[i];
         if (options->only != NULL && strcmp(options->only, bug->name) != 0) continue;
         if (options->only_cheap && bug->seeds_max > PLANTED_CHEAP) continue;
-        uint32_t wanted = options->world.has_standalone ? bug->gateway : bug->shards;
+        uint32_t wanted = options->world.has_standalone ? bug->gateway : bug->shards | bug->restore;
         if (options->world.has_shards && wanted == 0) continue;
         if (options->world.has_search && bug->search == 0) continue;
         if (options->world.has_memory && bug->memory == 0) continue;
@@ -623,6 +629,8 @@ static struct options options_of(int count, char **arguments) {
             options.world.has_search = true;
         } else if (strcmp(name, "--memory") == 0) {
             options.world.has_memory = true;
+        } else if (strcmp(name, "--restores") == 0) {
+            options.world.has_shards = options.world.has_restores = true;
         } else if (strcmp(name, "--sieges") == 0) {
             options.world.has_sieges = true;
         } else if (strcmp(name, "--wipes") == 0) {

@@ -10,6 +10,7 @@
 #include "src/lua/script_commands.h"
 #include "tests/simulator/memory/memory.h"
 #include "tests/simulator/shards/coordinator.h"
+#include "tests/simulator/shards/restores.h"
 #include "tests/simulator/witnesses.h"
 
 enum {
@@ -155,6 +156,9 @@ static void happen(struct world *world, struct event *event) {
     case EVENT_SHARD_MESSAGE:
         links_message_arrives(world, event);
         break;
+    case EVENT_RESTORE:
+        restores_act(world);
+        break;
     case EVENT_SHARD_FAULT:
         links_next_fault(world);
         break;
@@ -176,6 +180,7 @@ static void choose_config(struct world *world) {
     config->planted = world->options->planted_replica;
     config->raft.planted = world->options->planted_raft;
     config->planted_witness = world->options->planted_witness;
+    config->planted_source = world->options->planted_restore;
     config->planted_journal = world->options->planted_journal;
     config->raft.members = &world->founders;
     /* Short elections against the same disks, delays and pauses: more changes of power. */
@@ -395,7 +400,8 @@ void world_set_up(struct world *world, const struct world *first) {
     world->registry = first->registry;
     /* Decided beside the world's own chance. */
     uint64_t draw = random_mix(world->options->seed ^ 0xce11);
-    if (draw % 4 == 0) world->upgrade_us = 1 + draw / 4 % (4 * 1000 * 1000);
+    if (draw % 4 == 0 && !world->options->has_restores)
+        world->upgrade_us = 1 + draw / 4 % (4 * 1000 * 1000);
     world->witnesses.is_used = roles_seed_has_witnesses(world->options) && world->node_count > 1;
     world->result->figures.witness_seeds |= world->witnesses.is_used;
     world->checks = checks_create();

@@ -190,6 +190,10 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(shards_drained)                                                                              \
     X(clusters_formed_by_claims)                                                                   \
     X(claims_beaten_after_join)                                                                    \
+    X(restores_completed)                                                                          \
+    X(restores_reloaded)                                                                           \
+    X(restores_only_resumed)                                                                       \
+    X(restorers_killed)                                                                            \
     X(shards_restored)                                                                             \
     X(migrations_succeeded)                                                                        \
     X(migrations_failed)                                                                           \
@@ -301,6 +305,7 @@ struct world_options {
     uint32_t planted_journal;               /* enum journal_planted */
     uint32_t planted_search;                /* enum search_planted */
     uint32_t planted_gateway;               /* enum gateway_planted */
+    uint32_t planted_restore;               /* enum source_planted */
     uint32_t planted_memory;                /* enum memory_planted */
     enum witness_choice witnesses;
     bool has_memory;     /* memory/memory.h */
@@ -310,6 +315,7 @@ struct world_options {
     bool has_slow_nodes; /* most faults are pauses, and every ailment is a slow disk */
     bool forces_skips;   /* a command is skipped that a partitioned node has applied */
     bool has_shards;     /* several Raft groups */
+    bool has_restores;   /* in every seed: shards/restores.h */
     bool has_standalone; /* and clients that do not follow slots: shards/standalone.h */
     bool trace;          /* a line an event on standard output */
 };
@@ -343,6 +349,7 @@ enum event_kind {
     EVENT_WATCHDOG,      /* to: whose looks at its loop; value: the boot it belongs to */
     EVENT_OPERATOR,      /* looks after members */
     EVENT_SHARD_MESSAGE, /* to: a node; from: a group; chunk */
+    EVENT_RESTORE,       /* the next act of those in shards/restores.h */
     EVENT_SHARD_FAULT,   /* the next fault of the links between groups */
 };
 
@@ -678,6 +685,8 @@ void world_black_out(struct world *world); /* The power is gone everywhere at on
 /* Its clock runs again from this time on, at the latest. */
 void node_thaw(struct node *node, uint64_t world_us);
 uint64_t node_clock_us(const struct world *world, const struct node *node); /* its monotonic one */
+/* The first moment of the world at which that clock shows `us`. */
+uint64_t node_world_us(const struct node *node, uint64_t us);
 uint64_t world_wall_ms(const struct world *world); /* what a correct wall clock shows */
 /* The present, by both its clocks. */
 struct replica_moment node_moment(const struct world *world, const struct node *node);

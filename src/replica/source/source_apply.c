@@ -192,8 +192,7 @@ static void apply_step(struct replica *replica, const struct entry_header *heade
         live_restore_begin(storages,
                            (struct restore_file){.id = header->index, .size_bytes = entry->to});
         if (storages_shards(storages) != NULL &&
-            storages_restore_state(storages)->id == header->index &&
-            !INJECTED(replica->config.planted_source, SOURCE_PLANTED_KEEP_STEP))
+            storages_restore_state(storages)->id == header->index)
             shard_step_stop_for_restore(storages);
         break;
     case SOURCE_RESTORE_HOLD:

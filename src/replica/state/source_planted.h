@@ -14,8 +14,7 @@ enum source_planted {
     /* A new leader allows writes again, although a restore has deleted the old data. */
     SOURCE_PLANTED_RESUME_EMPTY = 1 << 6,
     SOURCE_PLANTED_REPLY_EARLY = 1 << 7, /* the last piece of a restore is confirmed on arrival */
-    /* With shards. The first two happen when the restore's client is lost. */
+    /* With shards. Both happen when the restore's client is lost. */
     SOURCE_PLANTED_SERVE_LOADED = 1 << 8, /* a shard serves the file that it has loaded */
     SOURCE_PLANTED_HOLD_ENDS = 1 << 9,    /* a held shard accepts writes again */
-    SOURCE_PLANTED_KEEP_STEP = 1 << 10,   /* a frozen step may be given during a restore */
 };

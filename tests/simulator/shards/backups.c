@@ -7,6 +7,7 @@
 #include "src/replica/shards/cuts_internal.h"
 #include "storages/core/keyspace/state.h"
 #include "tests/simulator/dialogue.h"
+#include "tests/simulator/shards/restores.h"
 
 enum { LINKS_MAX = 400, CUTS_MAX = 32, KEY_SIZE = 32 };
 
@@ -21,6 +22,7 @@ struct seen_cut {
     uint32_t marked;            /* the groups, as bits */
     uint8_t owners[SLOT_COUNT]; /* groups, or NO_GROUP */
     bool has_link[LINKS_MAX];
+    int64_t load; /* restores.h */
 };
 
 struct backup_node {
@@ -65,7 +67,8 @@ void backups_destroy(struct backups *backups) {
 bool backups_want_link(struct world *world) {
     const struct backups *backups = world->coordinator->backups;
     return backups->per_mille > 0 && backups->link_count < LINKS_MAX &&
-           world->result->figures.shards_joined > 0 && world_chance(world, backups->per_mille);
+           world->coordinator->restores == NULL && world->result->figures.shards_joined > 0 &&
+           world_chance(world, backups->per_mille);
 }
 
 /* The tags are those of slots that the operators like to move. */
@@ -109,6 +112,7 @@ static struct seen_cut *add_cut(struct backups *backups, struct cut_id id) {
     memory_release(*place);
     *place = memory_allocate_zeroed(sizeof(**place));
     (*place)->id = id;
+    (*place)->load = -1;
     memset((*place)->owners, NO_GROUP, SLOT_COUNT);
     return *place;
 }
@@ -160,6 +164,7 @@ static void note_mark(struct world *world, const struct storages *storages) {
             world_violation(world, "its file has %s, but not that slot", backups->links[i].key);
     }
     check_chain(world, cut, 0);
+    restores_check_mark(world, storages, &cut->load);
     if (cut->marked == (1u << world->coordinator->group_count) - 1) check_slots(world, cut);
 }
 

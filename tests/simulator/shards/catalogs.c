@@ -67,7 +67,8 @@ bool catalogs_are_busy(const struct coordinator *coordinator) {
 }
 
 bool catalogs_begin_apart(const struct coordinator *coordinator) {
-    return dice_of(coordinator) < 9 && !standalone_choices(&coordinator->groups[0])->is_gentle;
+    return dice_of(coordinator) < 9 && !coordinator->options[0].has_restores &&
+           !standalone_choices(&coordinator->groups[0])->is_gentle;
 }
 
 struct catalogs *catalogs_create(struct world *world) {

@@ -44,7 +44,7 @@ struct claims {
 
 bool claims_are_wanted(const struct world_options *options) {
     const uint32_t own_bugs = SHARD_PLANTED_CLAIM_SERVED | SHARD_PLANTED_CLAIM_DELETES;
-    if (options->has_standalone || options->has_memory) return false;
+    if (options->has_standalone || options->has_memory || options->has_restores) return false;
     if (options->planted_shards != 0) return (options->planted_shards & own_bugs) != 0;
     return random_mix(options->seed ^ 0x436c61696d73) % 12 == 1;
 }

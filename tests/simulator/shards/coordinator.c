@@ -10,6 +10,7 @@
 #include "tests/simulator/shards/claims.h"
 #include "tests/simulator/shards/goals.h"
 #include "tests/simulator/shards/limits.h"
+#include "tests/simulator/shards/restores.h"
 #include "tests/simulator/shards/splitting.h"
 #include "tests/simulator/shards/standalone_errors.h"
 #include "tests/simulator/witnesses.h"
@@ -98,6 +99,7 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
         struct world *world = &coordinator->groups[group];
         struct world_options *own = &coordinator->options[group];
         *own = *options;
+        own->has_restores = restores_are_wanted(options);
         own->seed = random_next(&random);
         own->witnesses = has_witnesses ? WITNESSES_ALWAYS : WITNESSES_NEVER;
         if (own->nodes == 0)
@@ -118,6 +120,10 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
     }
 
     if (claims_are_wanted(options)) coordinator->claims = claims_create(first);
+    if (restores_are_wanted(options)) {
+        coordinator->restores = restores_create(first);
+        coordinator->pipes = pipes_create(first);
+    }
     coordinator->catalogs = catalogs_create(first);
     coordinator->limits = limits_create(first);
     coordinator->channels = channels_create();
@@ -139,6 +145,8 @@ static void tear_down(struct coordinator *coordinator) {
     memory_release(coordinator->channels);
     memory_release(coordinator->goals);
     claims_destroy(coordinator->claims);
+    restores_destroy(coordinator->restores);
+    pipes_destroy(coordinator->pipes);
     links_destroy(coordinator->links);
     operators_destroy(coordinator->operators);
     ownership_destroy(coordinator->ownership);
@@ -262,6 +270,10 @@ bool coordinator_run_for(struct coordinator *coordinator, uint64_t span_us,
 
 static bool has_two_shards(struct coordinator *coordinator) {
     return coordinator->groups[0].result->figures.shards_joined > 0;
+}
+
+static bool have_all_met(struct coordinator *coordinator) {
+    return operators_have_met(coordinator);
 }
 
 static bool is_handing_over(struct coordinator *coordinator) {
@@ -396,23 +408,27 @@ static void split(struct coordinator *coordinator) {
     (void)await(coordinator, splitting_is_settled, "the recovery from a split does not last");
 }
 
-/* After the verdict on the clients, because keys are lost here. While slots move, one group stops
- * permanently. The others forget it with FORCE, and must end with one owner for each slot. */
-static void lose_a_shard(struct coordinator *coordinator) {
+static void lose_any_shard(struct coordinator *coordinator) {
     struct world *first = &coordinator->groups[0];
-    if (!resume(coordinator)) return;
     struct world *lost = &coordinator->groups[world_below(first, coordinator->group_count)];
     world_trace(lost, 0, "is lost");
     coordinator->lost = lost->group;
     ownership_note_loss(lost);
     first->result->figures.shards_lost++;
     (void)run_for(coordinator, world_between(first, 1, 20) * coordinator->election_us, NULL);
+}
+
+/* After the verdict on the clients, because keys are lost here. While slots move, one group stops
+ * permanently. The others forget it with FORCE, and must end with one owner for each slot. */
+static void lose_a_shard(struct coordinator *coordinator) {
+    if (!resume(coordinator)) return;
+    lose_any_shard(coordinator);
     heal(coordinator, false);
     operators_finish(coordinator);
     if (!await(coordinator, have_finished, "the cluster does not recover from a lost shard"))
         return;
     for (uint32_t group = 0; group < coordinator->group_count; group++)
-        if (group != lost->group) ownership_judge(&coordinator->groups[group]);
+        if (group != coordinator->lost) ownership_judge(&coordinator->groups[group]);
 }
 
 static bool has_reached_goal(struct coordinator *coordinator) {
@@ -535,11 +551,37 @@ static void live_by_claims(struct coordinator *coordinator) {
     (void)await(coordinator, have_finished, "the vacant slots are not opened");
 }
 
+/* The other clients never begin, because a restore would delete what they check. */
+static void live_with_restores(struct coordinator *coordinator) {
+    struct world *first = &coordinator->groups[0];
+    uint64_t election_us = coordinator->election_us;
+    clients_stop(first);
+    clients_resume_operators(first);
+    operators_resume(coordinator);
+    if (!await(coordinator, have_all_met, "a MEET does not succeed")) return;
+    (void)run_for(coordinator, world_between(first, 1, 4) * election_us, NULL);
+    start_faults(coordinator);
+    restores_begin(coordinator);
+    (void)run_for(coordinator, world_between(first, 8, 20) * election_us, NULL);
+    if (world_chance(first, 400) && run_for(coordinator, 10 * election_us, restores_have_loaded))
+        lose_any_shard(coordinator);
+    heal(coordinator, false);
+    operators_finish(coordinator);
+    restores_finish(coordinator);
+    if (!await(coordinator, restores_are_done, "the repeated restore does not succeed")) return;
+    if (!await(coordinator, have_finished, "the cluster does not come to rest")) return;
+    restores_judge(coordinator);
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        if (group != coordinator->lost) ownership_judge(&coordinator->groups[group]);
+}
+
 void coordinator_run(const struct world_options *options, struct world_result *result) {
     struct coordinator *coordinator = memory_allocate_zeroed(sizeof(*coordinator));
     set_up(coordinator, options, result);
     if (options->has_memory)
         memory_stages_run(&coordinator->groups[0]);
+    else if (coordinator->restores != NULL)
+        live_with_restores(coordinator);
     else
         (coordinator->claims != NULL ? live_by_claims : live)(coordinator);
     result->figures.virtual_us = coordinator->groups[0].now_us;

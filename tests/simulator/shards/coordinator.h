@@ -16,6 +16,7 @@
  *   goals.h        rebalancing and draining
  *   limits.h       an oversized slot, and targets without memory
  *   claims.h       a run of another kind: groups form their cluster by claims
+ *   restores.h     another one: operators restore all shards
  *   splitting.h    partitioned groups remove each other with FORCE
  *   standalone.h   clients that stay on one node, with --standalone
  *
@@ -49,7 +50,9 @@ struct coordinator {
 
     bool (*awaited)(struct world *first); /* by coordinator_run_for() */
     struct catalogs *catalogs;
-    struct claims *claims; /* NULL in an ordinary run */
+    struct claims *claims;     /* NULL in an ordinary run */
+    struct restores *restores; /* likewise */
+    struct pipes *pipes;       /* likewise */
     struct limits *limits;
     struct channels *channels;
     struct goals *goals;

@@ -1,5 +1,5 @@
-/* fuzz_shard_entries.c: shard entries and RAFT SHARDS through the apply. Whatever they do, the
- * state must stay one that a snapshot can hold.
+/* fuzz_shard_entries.c: shard entries, RAFT SHARDS and the steps of a restore through the apply.
+ * Whatever they do, the state must stay one that a snapshot can hold.
  *
  * The input is a sequence of actions: a type, a size (2 bytes) and a body. The body of a command is
  * its arguments, each with such a size. */
@@ -7,8 +7,9 @@
 #include "storages/core/keyspace/storages.h"
 #include "storages/shards/relay_entry.h"
 #include "storages/shards/shard_report.h"
+#include "storages/snapshot/live_restore.h"
 
-enum { ACTION_ENTRY, ACTION_SHARDS_COMMAND, ACTION_SET, ACTIONS };
+enum { ACTION_ENTRY, ACTION_SHARDS_COMMAND, ACTION_SET, ACTIONS, ACTION_RESTORE = 'R' };
 enum { ARGS_MAX = 16, ACTIONS_MAX = 64 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -44,6 +45,41 @@ static void run_entry(struct shard_apply *apply, struct bytes body, bool is_last
     uint64_t digest = is_last ? storages_digest(apply->storages) : 0;
     if (!shard_entry_apply(apply, body) && is_last)
         CHECK(storages_digest(apply->storages) == digest);
+}
+
+/* The body is a letter for the step, and then a size in one byte, or a piece of the file. */
+static void run_restore_step(struct storages *storages, struct wire body) {
+    const struct restore_state *state = storages_restore_state(storages);
+    uint64_t mark = live_restore_catalog_mark(storages);
+    uint8_t step = wire_u8(&body);
+    struct bytes piece = body.rest;
+    struct restore_file file = {.id = state->id, .size_bytes = wire_u8(&body), .name = 7};
+    if (step == 'b')
+        live_restore_begin(storages,
+                           (struct restore_file){.id = file.id + 1, .size_bytes = file.size_bytes});
+    if (step == 'h') live_restore_hold(storages, file.id);
+    if (step == 'd') live_restore_delete(storages, file);
+    if (step == 'p') live_restore_load(storages, file.id, state->loaded_bytes, piece);
+    if (step == 'p') live_restore_finish(storages);
+    if (step == 'r') live_restore_resume(storages, file.id);
+    if (step == 'a') live_restore_abort(storages, file.id, RESTORE_INTERRUPTED, BYTES("lost"));
+    if (step == 'c') live_restore_cancel(storages, file.size_bytes != 0);
+    live_restore_publish(storages, mark);
+    storages_unit_end(storages);
+}
+
+static void check_restore(struct storages *storages) {
+    const struct restore_state *state = storages_restore_state(storages);
+    if (state->id == 0) return;
+    if (storages_loads_file(storages))
+        run_restore_step(storages, (struct wire){.rest = BYTES("a")});
+    struct buffer saved = {0};
+    struct restore_state loaded;
+    restore_state_save(state, &saved);
+    CHECK(restore_state_load(&loaded, buffer_bytes(&saved)));
+    CHECK(loaded.phase == state->phase && loaded.file == state->file);
+    live_restore_describe(storages, &saved);
+    buffer_clear(&saved);
 }
 
 static void check_state(const struct shard_state *state) {
@@ -82,13 +118,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     run_command(&apply, on, COUNT_OF(on));
     struct wire wire = {.rest = bytes_of(data, size)};
     for (uint32_t i = 0; i < ACTIONS_MAX && wire.rest.size > 0 && !wire.is_malformed; i++) {
-        uint8_t action = wire_u8(&wire) % ACTIONS;
+        uint8_t type = wire_u8(&wire), action = type == ACTION_RESTORE ? type : type % ACTIONS;
         struct bytes body = wire_take(&wire, wire_u16(&wire));
         const struct bytes set[] = {BYTES("set"), body, body};
         if (action == ACTION_ENTRY) run_entry(&apply, body, wire.rest.size == 0);
         if (action == ACTION_SHARDS_COMMAND) run_shards_command(&apply, body);
         if (action == ACTION_SET) run_command(&apply, set, COUNT_OF(set));
+        if (action == ACTION_RESTORE) run_restore_step(apply.storages, (struct wire){.rest = body});
     }
+    check_restore(apply.storages);
     check_state(storages_shards(apply.storages));
     check_cuts(apply.storages);
     storages_check(apply.storages);

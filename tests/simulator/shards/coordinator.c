@@ -558,7 +558,10 @@ static void live_with_restores(struct coordinator *coordinator) {
     clients_stop(first);
     clients_resume_operators(first);
     operators_resume(coordinator);
+    heal(coordinator, false);
     if (!await(coordinator, have_all_met, "a MEET does not succeed")) return;
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        coordinator->groups[group].healed = false;
     (void)run_for(coordinator, world_between(first, 1, 4) * election_us, NULL);
     start_faults(coordinator);
     restores_begin(coordinator);

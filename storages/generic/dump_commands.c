@@ -179,7 +179,8 @@ static void run_restore(struct command_call *call) {
     }
     if (!parse_deadline(call, restoring.is_date, &deadline)) return;
     struct rdb_source source = {.level = command_level(call),
-                                .is_relaxed = call->storages->settings.rdb_version_is_relaxed != 0};
+                                .is_relaxed = call->storages->settings.rdb_version_is_relaxed != 0,
+                                .is_of_file = restoring.fills_vacancy};
     if (!dump_open(&dump, &source)) {
         reply_error(call->reply, REPLY_PAYLOAD_VERSION);
         return;

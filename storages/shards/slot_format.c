@@ -99,13 +99,6 @@ static struct bytes unread(const struct rdb_input *input) {
     return bytes_of(input->at, (size_t)(input->end - input->at));
 }
 
-/* Skips the prefix if the input continues with it. */
-static bool skip(struct rdb_input *input, struct bytes prefix) {
-    if (!bytes_equal(bytes_slice(unread(input), 0, prefix.size), prefix)) return false;
-    input->at += prefix.size;
-    return true;
-}
-
 void slot_reader_begin(struct slot_reader *reader, struct storages *storages, struct bytes keys,
                        uint64_t offset) {
     if (keys.size == 0) keys = BYTES("");
@@ -121,7 +114,7 @@ void slot_reader_begin(struct slot_reader *reader, struct storages *storages, st
                    .level = storages->level > LEVEL_OF_SHARDS ? storages->level : LEVEL_OF_SHARDS},
     };
     reader->is_malformed =
-        offset == 0 && !skip(&reader->input, bytes_of(&(uint8_t){FORMAT_VERSION}, 1));
+        offset == 0 && !rdb_skip_prefix(&reader->input, bytes_of(&(uint8_t){FORMAT_VERSION}, 1));
 }
 
 uint64_t slot_reader_offset(const struct slot_reader *reader, struct bytes keys) {
@@ -149,25 +142,14 @@ static bool read_head(struct rdb_input *input, struct key_head *head) {
     return !wire.is_malformed;
 }
 
-static bool read_extras(struct rdb_loader *loader) {
-    struct bytes name = BYTES(RDB_AUX_EXTRA), extra;
-    const uint8_t opening[] = {RDB_AUX, (uint8_t)name.size};
-    while (skip(loader->input, bytes_of(opening, sizeof(opening)))) {
-        if (loader->codec->read_extra == NULL || !skip(loader->input, name) ||
-            rdb_read_string(loader->input, &extra) != RDB_GO_ON ||
-            !loader->codec->read_extra(loader, extra))
-            return false;
-    }
-    return true;
-}
-
 static bool read_value(struct rdb_loader *loader, uint8_t type) {
     if (!rdb_loader_begin_type(loader, type) || !loader->form->is_ours) return false;
     const struct rdb_codec *codec = loader->codec;
     enum rdb_progress progress = RDB_GO_ON;
     while (progress == RDB_GO_ON)
         progress = loader->step(loader);
-    if (progress != RDB_DONE || !read_extras(loader) || rdb_loader_is_empty(loader)) return false;
+    if (progress != RDB_DONE || !rdb_loader_read_extras(loader) || rdb_loader_is_empty(loader))
+        return false;
     /* A hash with expiring fields gets them, and its encoding, only from its extra field. */
     if (loader->guessed_deadlines > 0) return false;
     return codec->type == ITEM_RECORD || codec->form_of(loader->value) == type;

@@ -207,7 +207,8 @@ static uint64_t integer_at(const struct reader *reader, unsigned index) {
 
 /* A payload must not link its key with others. */
 static bool accepts_link(const struct reader *reader) {
-    bool is_payload = reader->loader->input->is_limited && !reader->loader->literal;
+    bool is_payload = reader->loader->input->is_limited && !reader->loader->literal &&
+                      !reader->loader->source.is_of_file;
     return !is_payload && reader->string.size <= SERIES_LINKED_NAME_MAX;
 }
 

@@ -179,6 +179,25 @@ static uint64_t step_expansion(const struct rdb_codec *codec, const struct rdb_f
     return codec->unpacks_to_table && form->element == NULL ? 16 : 2;
 }
 
+bool rdb_skip_prefix(struct rdb_input *input, struct bytes prefix) {
+    struct bytes unread = bytes_of(input->at, (size_t)(input->end - input->at));
+    if (!bytes_equal(bytes_slice(unread, 0, prefix.size), prefix)) return false;
+    input->at += prefix.size;
+    return true;
+}
+
+bool rdb_loader_read_extras(struct rdb_loader *loader) {
+    struct bytes name = BYTES(RDB_AUX_EXTRA), extra;
+    const uint8_t opening[] = {RDB_AUX, (uint8_t)name.size};
+    while (rdb_skip_prefix(loader->input, bytes_of(opening, sizeof(opening)))) {
+        if (loader->codec->read_extra == NULL || !rdb_skip_prefix(loader->input, name) ||
+            rdb_read_string(loader->input, &extra) != RDB_GO_ON ||
+            !loader->codec->read_extra(loader, extra))
+            return false;
+    }
+    return true;
+}
+
 struct item *rdb_read_value_within(struct storages *storages, struct rdb_source source,
                                    struct bytes key, struct bytes bytes, uint64_t room,
                                    struct rdb_work *work, bool *is_too_large) {
@@ -203,7 +222,8 @@ struct item *rdb_read_value_within(struct storages *storages, struct rdb_source 
         *is_too_large = size > room || (progress == RDB_FAILED && input.error == ERROR_FULL);
     }
     struct item *item = NULL;
-    if (progress == RDB_DONE && !*is_too_large && input.at == input.end &&
+    if (progress == RDB_DONE && !*is_too_large &&
+        (!source.is_of_file || rdb_loader_read_extras(&loader)) && input.at == input.end &&
         !rdb_loader_is_empty(&loader))
         item = rdb_loader_item(&loader, key, 0, ITEM_TEXT_ENCODED);
     rdb_loader_clear(&loader);

@@ -227,6 +227,10 @@ enum rdb_progress rdb_read_element_with(struct rdb_loader *loader, size_t spare,
 /* One value alone, type first, as DUMP has it in front of its version and sum: compressed where
  * that helps, whatever the node's settings are. */
 void rdb_write_value(const struct storages *storages, const struct item *item, struct buffer *out);
+/* Skips the prefix if the input continues with it. */
+bool rdb_skip_prefix(struct rdb_input *input, struct bytes prefix);
+/* Applies the fields of rdb_put_extra() that follow a complete value. False if one is corrupt. */
+bool rdb_loader_read_extras(struct rdb_loader *loader);
 /* An item with this key and no deadline, which is the caller's. NULL if the bytes are anything else
  * than one value that is not empty. They are read as RDB_VERSION_NEWEST at LEVEL_NEWEST. */
 struct item *rdb_read_value(struct storages *storages, struct bytes key, struct bytes bytes);

@@ -17,6 +17,9 @@ struct rdb_source {
     /* `rdb-version-check relaxed`: a newer version is read as the newest known one of its server.
      * Unknown types and opcodes remain errors. */
     bool is_relaxed;
+    /* A payload that was cut from one of our files. It may have extra fields, and name other keys.
+     */
+    bool is_of_file;
 };
 
 bool rdb_source_is_valkey(struct rdb_source source);

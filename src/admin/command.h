@@ -4,8 +4,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* A list of options ends with a row without a name. If two commands have an option of the same
- * name, it takes a value in both or in neither. */
+/* A list of options ends with a row without a name. An option that takes a value in only some
+ * commands must follow the command's name. */
 struct option_row {
     const char *name;
     const char *value; /* its name in the help; NULL if the option takes none */

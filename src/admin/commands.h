@@ -15,6 +15,8 @@
     X(add) \
     X(remove) \
     X(rebalance) \
+    X(shard_add) \
+    X(shard_remove) \
     X(set) \
     X(password) \
     X(rotate_secret) \

@@ -45,8 +45,12 @@ static void look(struct membership *cluster) {
 }
 
 void membership_open(struct membership *cluster, const struct invocation *invocation) {
+    membership_open_target(cluster, target_open(invocation));
+}
+
+void membership_open_target(struct membership *cluster, const struct target *target) {
     const struct view *view = &cluster->view;
-    cluster->target = *target_open(invocation);
+    cluster->target = *target;
     if (cluster->target.socket != NULL)
         fail("use --setup or --url", "this command needs every node, but a socket reaches one");
     setup_check_writable(cluster->target.setup);

@@ -15,6 +15,7 @@ struct membership {
 /* Surveys the cluster, and ends the program unless its members can change. Until one is chosen, the
  * group is the first shard that serves. */
 void membership_open(struct membership *cluster, const struct invocation *invocation);
+void membership_open_target(struct membership *cluster, const struct target *target);
 /* The choice also holds after a refresh. Ends the program unless the shard serves. */
 void membership_choose(struct membership *cluster, size_t shard);
 /* Surveys again after request_pause(), unless that fails. Pointers into the old view become

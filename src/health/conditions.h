@@ -182,7 +182,7 @@ CONDITION(SLOTS_UNREACHABLE, "slots-unreachable", SERVING, SOME_KEYS, CRITICAL, 
     "start the nodes of that shard, or check the network between the shards, including port + 10000")
 CONDITION(SLOTS_VACANT, "slots-vacant", SERVING, SOME_KEYS, CRITICAL, "operate/shards.md#recover-from-a-lost-shard",
     "no shard owns {value} of the slots",
-    "start or restore the group that claims them. To serve them without their keys, run CLUSTER ADDSLOTSRANGE")
+    "repeat hamok shard remove --lost, or start the group that claims them. CLUSTER ADDSLOTSRANGE serves them empty")
 CONDITION(SHARD_UNREACHABLE, "shard-unreachable", SERVING, DEGRADED, WARNING, "operate/shards.md",
     "the shard of {node} cannot reach a shard without slots",
     "start the nodes of that shard, or check the network between the shards, including port + 10000")

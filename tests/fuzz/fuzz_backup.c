@@ -16,6 +16,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (dump_scan_head(&scan) && dump_scan_rest(&scan)) CHECK(scan.size == (int64_t)size);
     scan.problem = NULL; /* The fuzzer finds no checksums. */
 
+    struct dump_scan whole = {.unread = input};
+    struct dump_key key = {};
+    for (bool has_more = dump_scan_head(&whole); has_more;)
+        has_more = dump_scan_key(&whole, &key);
+    buffer_clear(&key.name);
+    buffer_clear(&key.payload);
+
     struct backup_route route = {.address = {"localhost", 6379}, .machine = "m"};
     struct backup_contents contents = {};
     struct buffer text = {}, members = {};

@@ -179,6 +179,7 @@ void set_everywhere(const struct target *target, const char *const *words, size_
                     bool has_yes) {
     static struct view view; /* static data is reachable for a leak checker */
     static struct change *changes;
+    view_clear(&view);
     view = survey(target);
     rewrite_check(target, &view, NULL, NULL);
     setup_check_writable(target->setup);
@@ -195,6 +196,9 @@ void set_everywhere(const struct target *target, const char *const *words, size_
     for (size_t i = 0; i < view.node_count; i++)
         prepare(target, &view.nodes[i], pairs, &changes[i]);
     apply(target, &view, changes);
+    for (size_t i = 0; i < view.node_count; i++)
+        connection_close(changes[i].lifeline);
+    memory_release(changes);
     rewrite_all(target, &view, NULL, names);
     for (const struct pair *pair = pairs; pair->name != NULL && target->setup != NULL; pair++)
         store_in_setup(target, &view, pair);

@@ -8,6 +8,7 @@
 #include "src/admin/core/text.h"
 
 enum { OPCODE_FIRST = 128, OPCODE_AUX = 250, OPCODE_END = 255, HEADER_SIZE = 9, CRC_SIZE = 8 };
+enum { OPCODE_EXPIRY = 252, OPCODE_DATABASE = 254, PAYLOAD_VERSION = 12 };
 enum { FORM_LZF = 3, KEPT_BYTES_MAX = 8192 };
 
 /* What follows an opcode, or a key of this type: s is a string, l a length, a digit that many
@@ -39,7 +40,7 @@ static void set_problem(struct dump_scan *scan, const char *problem) {
 }
 
 static bool read_piece(struct dump_scan *scan) {
-    if (scan->problem != NULL || !scan->read(scan->context, &scan->unread)) {
+    if (scan->problem != NULL || scan->read == NULL || !scan->read(scan->context, &scan->unread)) {
         scan->unread.size = 0;
         return false;
     }
@@ -199,4 +200,66 @@ bool dump_scan_rest(struct dump_scan *scan) {
     /* The CRC of any bytes followed by their CRC is 0. */
     if (scan->crc.sum != 0) set_problem(scan, "has a wrong checksum");
     return scan->problem == NULL;
+}
+
+/* Unlike take_string(), it keeps a string of any size. */
+static void take_name(struct dump_scan *scan, struct buffer *name) {
+    uint8_t first = take_byte(scan), form = first ^ 0xc0;
+    name->size = 0;
+    if (form < FORM_LZF) {
+        unsigned unused = 64 - (8U << form);
+        int64_t number = (int64_t)(take_number(scan, 1U << form) << unused) >> unused;
+        buffer_append_format(name, "%lld", (long long)number);
+        return;
+    }
+    uint64_t size = form == FORM_LZF ? take_length(scan) : finish_length(scan, first);
+    uint64_t plain_size = form == FORM_LZF ? take_length(scan) : 0;
+    struct bytes stored = bytes_slice(scan->unread, 0, size);
+    take_bytes(scan, size, NULL);
+    if (form != FORM_LZF)
+        buffer_append_bytes(name, stored);
+    else if (plain_size == 0 || plain_size / LZF_RATIO_MAX > stored.size ||
+             !lzf_decompress(stored, buffer_reserve(name, plain_size), plain_size))
+        set_problem(scan, "is corrupt");
+    else
+        name->size = plain_size;
+}
+
+/* AUX fields after the value have what the format of Redis lacks, such as a stream's IDMP records.
+ */
+static void take_payload(struct dump_scan *scan, struct buffer *payload) {
+    struct bytes value = scan->unread;
+    skip(scan, layouts[scan->opcode]);
+    while (text_skip(&scan->unread, "\372\013hamok-extra"))
+        take_string(scan, NULL);
+    payload->size = 0;
+    buffer_append_byte(payload, (char)scan->opcode);
+    buffer_append(payload, value.data, value.size - scan->unread.size);
+    buffer_append(payload, (uint8_t[]){PAYLOAD_VERSION, 0}, 2);
+    struct crc64 crc;
+    crc64_init(&crc);
+    crc64_add(&crc, buffer_bytes(payload));
+    buffer_append_u64(payload, crc.sum);
+}
+
+bool dump_scan_key(struct dump_scan *scan, struct dump_key *key) {
+    key->expiry_ms = 0;
+    for (; layouts[scan->opcode] != NULL && scan->problem == NULL; scan->opcode = take_byte(scan)) {
+        if (scan->opcode == OPCODE_DATABASE) {
+            scan->db = take_length(scan);
+        } else if (scan->opcode == OPCODE_EXPIRY) {
+            int64_t expiry_ms = (int64_t)take_number(scan, sizeof(expiry_ms));
+            key->expiry_ms = expiry_ms > 0 ? expiry_ms : 1;
+        } else if (scan->opcode >= OPCODE_FIRST) {
+            skip(scan, layouts[scan->opcode]);
+        } else {
+            key->db = scan->db;
+            take_name(scan, &key->name);
+            take_payload(scan, &key->payload);
+            scan->opcode = take_byte(scan);
+            return scan->problem == NULL;
+        }
+    }
+    if (scan->opcode != OPCODE_END) set_problem(scan, "has a type that Hamok does not write");
+    return false;
 }

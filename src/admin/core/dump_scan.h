@@ -2,6 +2,7 @@
  * keys, and whether it is whole. It skips the values without decoding them. */
 #pragma once
 
+#include "base/buffer.h"
 #include "base/crc64.h"
 #include "src/admin/core/address.h"
 
@@ -34,8 +35,22 @@ struct dump_scan {
     struct crc64 crc;
     uint64_t tail; /* the last eight bytes */
     uint8_t opcode;
+    uint64_t db;
 };
 
 /* Call them in this order. They return false if there is a problem. */
 bool dump_scan_head(struct dump_scan *scan);
 bool dump_scan_rest(struct dump_scan *scan);
+
+/* A key as the arguments of RESTORE with ABSTTL and VACANT. Zero it at first, and clear the
+ * buffers. */
+struct dump_key {
+    uint64_t db;
+    int64_t expiry_ms; /* 0 for none */
+    struct buffer name, payload;
+};
+
+/* In place of dump_scan_rest(), for a scan that has begun with the whole file in `unread`, and
+ * without `read`. False after the last key, or with a problem. The checksum is not verified.
+ * A copy of `scan` continues at the same key. */
+bool dump_scan_key(struct dump_scan *scan, struct dump_key *key);

@@ -160,3 +160,19 @@ Test(backup, checks_the_manifest) {
         cr_expect_eq(problem == NULL ? count : 0, cases[i].count, "case %zu", i);
     }
 }
+
+Test(backup, yields_each_key_for_restore) {
+    struct dump_scan scan = {.unread = BYTES("REDIS0010\376\3\374\5\0\0\0\0\0\0\0\0\300\377\1v"
+                                             "\372\13hamok-extra\1x\372\1a\1b"
+                                             "\0\303\4\4\0k\40\0\1w\377")};
+    struct dump_key key = {};
+    cr_assert(dump_scan_head(&scan) && dump_scan_key(&scan, &key));
+    cr_expect(key.db == 3 && key.expiry_ms == 5 && text_is(buffer_bytes(&key.name), "-1"));
+    cr_expect(bytes_equal(bytes_of(key.payload.data, key.payload.size - 10),
+                          BYTES("\0\1v\372\13hamok-extra\1x")));
+    cr_assert(dump_scan_key(&scan, &key));
+    cr_expect(key.db == 3 && key.expiry_ms == 0 && text_is(buffer_bytes(&key.name), "kkkk"));
+    cr_expect(!dump_scan_key(&scan, &key) && scan.problem == NULL);
+    buffer_clear(&key.name);
+    buffer_clear(&key.payload);
+}

@@ -174,7 +174,9 @@ static bool bring_keys(struct world *world, const struct node *node, struct buff
         dialogue_write(out, words);
         return true;
     }
-    struct claim_request request = {0};
+    /* Without FORCE, an empty group would not claim the slots of a lost shard. */
+    bool is_empty = storages_db_size(replica_storages(node->replica), 0) == 0;
+    struct claim_request request = {.flags = is_empty ? CLAIM_ANY_BACKUP : 0};
     struct buffer argument = {0};
     memcpy(&request.self, world->replica_config.cluster, sizeof(request.self));
     memset(&request.slots[claim.first], true, claim.last + 1u - claim.first);

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "src/admin/backup/hamok_backup.h"
+#include "src/admin/balance/hamok_rebalance.h"
 #include "src/admin/client/target.h"
 #include "src/admin/commands.h"
 #include "src/admin/core/text.h"
@@ -135,6 +136,7 @@ int main(int count, char **words) {
     signal(SIGPIPE, SIG_IGN);
     const char *name = strrchr(formatted("/%s", words[0]), '/') + 1;
     if (strcmp(name, "hamok-backup") == 0) return hamok_backup_main(words + 1);
+    if (strcmp(name, "hamok-rebalance") == 0) return hamok_rebalance_main(words + 1);
     /* With other words, -h may have lost its host to an empty variable, and must not succeed. */
     if (count == 2 && strcmp(words[1], "-h") == 0) return print_help();
     invocation.arguments = memory_allocate_zeroed((size_t)count * sizeof(*invocation.arguments));

@@ -27,8 +27,10 @@ admin = declare_dependency(dependencies: admin_dependencies, link_with: static_l
   'backup/fetch.c',
   'backup/hamok_backup.c',
   'balance/balance.c',
+  'balance/hamok_rebalance.c',
   'client/connection.c',
   'client/options.c',
+  'client/redis_cli.c',
   'client/request.c',
   'client/target.c',
   'command.c',
@@ -87,8 +89,8 @@ hamok = executable('hamok',
   dependencies: admin, link_depends: admin_tools, override_options: cold_options, install: true,
   c_args: '-DHAMOK_VERSION="' + meson.project_version() + '"')
 
-if hiredis.found()
-  custom_target(command: ['ln', '-sf', 'hamok', '@OUTPUT@'], output: 'hamok-backup', depends: hamok,
-    build_by_default: true)
-  install_symlink('hamok-backup', pointing_to: 'hamok', install_dir: get_option('bindir'))
-endif
+other_names = hiredis.found() ? ['hamok-backup', 'hamok-rebalance'] : []
+foreach name : other_names
+  custom_target(command: ['ln', '-sf', 'hamok', '@OUTPUT@'], output: name, depends: hamok, build_by_default: true)
+  install_symlink(name, pointing_to: 'hamok', install_dir: get_option('bindir'))
+endforeach

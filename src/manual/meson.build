@@ -14,10 +14,12 @@ if meson.can_run_host_binaries() and get_option('b_sanitize') == 'none' and not 
     output: 'hamok.1', install: true, install_dir: get_option('mandir') / 'man1')
   custom_target('completion', command: [hamok, 'help', 'completion'], capture: true, output: 'hamok',
     install: true, install_dir: get_option('datadir') / 'bash-completion/completions')
-  backup_help = custom_target(command: ['bash', '-c', 'exec -a hamok-backup "$0" --help', hamok], capture: true,
-    output: 'help-backup')
-  custom_target(command: [write_manual, 'tool', backup_help], capture: true,
-    output: 'hamok-backup.1', install: true, install_dir: get_option('mandir') / 'man1')
+  foreach name : other_names
+    name_help = custom_target(command: ['bash', '-c', f'exec -a @name@ "$0" --help', hamok], capture: true,
+      output: f'help-@name@')
+    custom_target(command: [write_manual, 'tool', name_help], capture: true,
+      output: f'@name@.1', install: true, install_dir: get_option('mandir') / 'man1')
+  endforeach
   foreach name : tool_names
     script = files('..' / 'tools' / name)
     tool_help = custom_target(command: [find_program(script), '--help'], depend_files: script,

@@ -1,4 +1,4 @@
-tool_names = ['certificates', 'init', 'move-in', 'rebalance']
+tool_names = ['certificates', 'init', 'move-in']
 foreach name : tool_names
   install_data(name, install_dir: get_option('bindir'), rename: f'hamok-@name@')
 endforeach

@@ -3,6 +3,7 @@
  *
  * The input is a sequence of actions: a type, a size (2 bytes) and a body. */
 #include "storages/core/keyspace/storages.h"
+#include "storages/shards/balance_entries.h"
 #include "storages/shards/balancing/balance_plan.h"
 #include "storages/shards/balancing/balance_selection.h"
 #include "storages/shards/balancing/balance_view.h"
@@ -13,22 +14,39 @@ enum { ACTIONS_MAX = 24, SHARDS = 3 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void run_command(const struct shard_apply *apply, const struct bytes args[static 4]) {
+static void run_command(const struct shard_apply *apply, const struct bytes *args, uint32_t count) {
     struct reply reply = {.protocol = 2};
-    uint32_t count = args[3].size == 0 ? 3 : 4;
     struct command_call call = {.command = command_resolve(apply->registry, args, count, &reply),
                                 .storages = apply->storages,
                                 .args = args,
                                 .count = count,
                                 .reply = &reply,
                                 .registry = apply->registry};
+    struct balance_request request;
+    struct balance_goal goal;
+    struct balance_cluster cluster;
+    if (balance_request_parse(args, count, &request) && !request.cancels &&
+        balance_try(&call, request, true, &goal, &cluster))
+        balance_forecast(&goal, &cluster, (uint64_t[SHARDS_MAX]){});
     storages_run(&call);
+}
+
+/* The bits of `options` choose the words that follow the body. */
+static void run_request(const struct shard_apply *apply, struct bytes name, struct bytes body,
+                        unsigned options) {
+    const struct bytes words[] = {BYTES("slots"), BYTES("evict"), BYTES("withgoal")};
+    struct bytes args[4 + COUNT_OF(words)] = {BYTES("raft"), BYTES("shards"), name, body};
+    uint32_t count = body.size == 0 ? 3 : 4;
+    for (size_t i = 0; i < COUNT_OF(words); i++)
+        if (options >> i & 1) args[count++] = words[i];
+    run_command(apply, args, count);
 }
 
 static void begin(const struct shard_apply *apply) {
     storages_raise_level(apply->storages, LEVEL_NEWEST);
-    run_command(
-        apply, (struct bytes[]){BYTES("raft"), BYTES("set"), BYTES("cluster-enabled"), BYTES("1")});
+    run_command(apply,
+                (struct bytes[]){BYTES("raft"), BYTES("set"), BYTES("cluster-enabled"), BYTES("1")},
+                4);
     const char found[1 + 2 * sizeof(struct shard_id)] = {SHARD_ENTRY_FOUND, 'a', [17] = 'a'};
     CHECK(shard_entry_apply(apply, bytes_of(found, sizeof(found))));
     struct shard_state *state = storages_shards(apply->storages);
@@ -90,14 +108,15 @@ static void plan(const struct shard_apply *apply, struct bytes sizes) {
     buffer_clear(&goal);
 }
 
-static void run_action(const struct shard_apply *apply, uint8_t action, struct bytes body) {
+static void run_action(const struct shard_apply *apply, uint8_t type, struct bytes body) {
+    uint8_t action = type % ACTIONS;
     if (action == ACTION_STATUS) {
         set_status(storages_shards(apply->storages), body);
     } else if (action == ACTION_PLAN) {
         plan(apply, body);
     } else if (action != ACTION_ENTRY) {
         struct bytes name = action == ACTION_DRAIN ? BYTES("drain") : BYTES("rebalance");
-        run_command(apply, (struct bytes[]){BYTES("raft"), BYTES("shards"), name, body});
+        run_request(apply, name, body, type / ACTIONS);
     } else if (body.size > 0 && body.data[0] >= SHARD_ENTRY_GOAL &&
                body.data[0] <= SHARD_ENTRY_RECALL) {
         uint64_t revision = storages_shards(apply->storages)->revision;
@@ -116,8 +135,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     begin(&apply);
     struct wire wire = {.rest = bytes_of(data, size)};
     for (uint32_t i = 0; i < ACTIONS_MAX && wire.rest.size > 0 && !wire.is_malformed; i++) {
-        uint8_t action = wire_u8(&wire) % ACTIONS;
-        run_action(&apply, action, wire_take(&wire, wire_u16(&wire)));
+        uint8_t type = wire_u8(&wire);
+        run_action(&apply, type, wire_take(&wire, wire_u16(&wire)));
     }
     struct buffer saved = {0};
     shard_state_save(storages_shards(apply.storages), &saved);

@@ -15,7 +15,7 @@ from harness.process import Process
 from harness.waits import wait_until
 
 PROGRAM = str(build.DIRECTORY / "src/admin/hamok")
-HAMOK_BACKUP = PROGRAM + "-backup"
+HAMOK_BACKUP, HAMOK_REBALANCE = PROGRAM + "-backup", PROGRAM + "-rebalance"
 # The machines of a SetUp. Each address is a host too, and all.example stands for the first three.
 HOSTS = {"a.example": "10.9.0.1", "b.example": "10.9.0.2", "c.example": "10.9.0.3", "d.example": "10.9.0.4",
          "e.example": "fd09::5"}

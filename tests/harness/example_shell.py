@@ -34,9 +34,9 @@ class Shell:
         programs = directory / "bin"
         programs.mkdir()
         (programs / "hamok-server").symlink_to(server)
-        (programs / "hamok-backup").symlink_to(build.DIRECTORY / "src/admin/hamok")
-        for name in ("certificates", "rebalance"):
-            (programs / f"hamok-{name}").symlink_to(build.ROOT / "src/tools" / name)
+        for name in ("hamok-backup", "hamok-rebalance"):
+            (programs / name).symlink_to(admin.PROGRAM)
+        (programs / "hamok-certificates").symlink_to(build.ROOT / "src/tools/certificates")
         self.environment = {**os.environ, "PATH": f"{programs}:{os.environ['PATH']}"}
         self.environment.pop("REDISCLI_AUTH", None)
 

@@ -60,7 +60,7 @@ def test_tools(prepared):
     package, _, system = prepared
     tools = [f"hamok-{path.name}" for path in (build.ROOT / "src/tools").iterdir() if os.access(path, os.X_OK)]
     check("hamok-init" in tools, tools)
-    for name in ("hamok-backup", *tools):
+    for name in ("hamok-backup", "hamok-rebalance", *tools):
         for option in ("-h", "--help"):
             text = run(system.path(f"usr/bin/{name}"), option, stdout=subprocess.PIPE, text=True).stdout
         with gzip.open(system.path(f"usr/share/man/man1/{name}.1.gz"), "rt") as file:

@@ -2,10 +2,12 @@
 the first feature level with shards by one stop of all nodes. Afterwards, every node serves every key."""
 import collections
 import signal
+import subprocess
 
 import pytest
 
 from harness import balancer, build, nodes, shards
+from harness.admin import HAMOK_REBALANCE, Admin
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
@@ -120,3 +122,22 @@ def test_upgrade_of_gateways():
             upgrade.use_all_ports()
             upgrade.publish()
         check(all(nodes.equal_states(group) for group in groups), "equal digests")
+
+
+def test_balancing_during_the_upgrade():
+    """The shard with slot 0 runs the release, which does not know the new options."""
+    with shards.Shards(old_releases.server(), [1, 1]) as groups:
+        old, new = groups
+        old_releases.upgrade(*new)
+        for option in ("SLOTS", "WITHGOAL"):
+            check("older than 0.25" in new.do("CLUSTER", "REBALANCE", option), option)
+        by_old_name = subprocess.run([HAMOK_REBALANCE, *("%s:%d" % group[0].address for group in groups)],
+                                     capture_output=True, text=True, check=False)
+        for done in (Admin.of(new).run("rebalance"), by_old_name):
+            check(done.returncode == 1 and "finish the upgrade" in done.stderr, done)
+        with Connection(new[0]) as operator:
+            expect(balancer.ask(operator, "REBALANCE"), "+OK", "the released form")
+            expect(balancer.await_end(operator)["moved_slots"], 8192, "its result")
+        old_releases.upgrade(*old)
+        done = Admin.of(new).run("rebalance", "--by", "slots")
+        check(done.returncode == 0, done)

@@ -2,13 +2,13 @@
  * statuses, so they differ from those of `hamok backup`. */
 #include "src/admin/backup/hamok_backup.h"
 
-#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/printable.h"
 #include "src/admin/backup/backup.h"
+#include "src/admin/client/redis_cli.h"
 #include "src/admin/terminal.h"
 
 static const char help[] =
@@ -41,20 +41,6 @@ static int complain(const char *error, const char *advice) {
     return 1;
 }
 
-/* NULL if REDIS_CLI has anything but such a program and connection options. */
-static const struct target *read_target(const struct address *node) {
-    static struct buffer words;
-    char *text = (char *)formatted("%s", getenv("REDIS_CLI") ?: ""), *rest;
-    const char *program = strtok_r(text, " \t\r\n", &rest) ?: "redis-cli", *word;
-    do {
-        word = strtok_r(NULL, " \t\r\n", &rest);
-        buffer_append(&words, &word, sizeof(word));
-    } while (word != NULL);
-    const char *name = strrchr(formatted("/%s", program), '/') + 1;
-    if (fnmatch("@(redis|valkey)*([0-9])-cli", name, FNM_EXTMATCH) != 0) return NULL;
-    return target_of_redis_cli((const char *const *)words.data, node);
-}
-
 static bool is_program(const char *name) {
     if (strchr(name, '/') != NULL) return access(name, X_OK) == 0;
     struct bytes path = bytes_of_text(getenv("PATH") ?: "/usr/bin:/bin"), folder;
@@ -64,18 +50,13 @@ static bool is_program(const char *name) {
 }
 
 static const char *advice_for(const struct backup_result *result) {
-    if (strstr(result->error, "wrong version number") != NULL)
-        return ". This port has no TLS: remove --tls from REDIS_CLI";
-    if (result->failure != FAILURE_TLS && result->failure != FAILURE_FOREIGN &&
-        strstr(result->error, "closed the connection") == NULL)
-        return "";
-    return ". If this is a TLS port, set REDIS_CLI=\"redis-cli --tls --cacert ca.crt\", with "
-           "--cert and --key if it requires a client certificate";
+    const char *advice = redis_cli_advice(result->failure, result->error);
+    return advice == NULL ? "" : formatted(". %s", advice);
 }
 
 static int run(struct backup_request *request, int64_t keep) {
     backup_prepare_process();
-    request->target = read_target(&request->node);
+    request->target = redis_cli_target(&request->node);
     if (request->target == NULL)
         return complain("REDIS_CLI must be redis-cli or valkey-cli with connection options, "
                         "because hamok-backup now connects by itself",

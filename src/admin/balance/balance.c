@@ -182,12 +182,8 @@ static bool has_forgotten(const struct session *session, const redisReply *statu
 
 /* A goal would end without a new shard that the owner of slot 0 has yet to hear of. */
 static const redisReply *send_goal(struct session *session, bool is_dry) {
-    const struct view *view = session->view;
     const struct balance_goal *goal = session->goal;
-    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
-        if (node->level >= 0 && node->level < LEVEL_NEEDED)
-            fail("finish the upgrade first, or use CLUSTER REBALANCE and CLUSTER DRAIN",
-                 "%s does not run 0.25 yet", node->name);
+    balance_check_versions(session->view);
     await_shards(session, knows_all);
     const char *words[WORDS_MAX] = {"CLUSTER", goal->drained == NULL ? "REBALANCE" : "DRAIN"};
     size_t count = 2;
@@ -261,6 +257,13 @@ static _Noreturn void fail_goal(const struct session *session, const redisReply 
 }
 
 /* --- The operations --------------------------------------------------------------------------- */
+
+void balance_check_versions(const struct view *view) {
+    for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++)
+        if (node->level >= 0 && node->level < LEVEL_NEEDED)
+            fail("finish the upgrade first, or use CLUSTER REBALANCE and CLUSTER DRAIN",
+                 "%s does not run 0.25 yet", node->name);
+}
 
 void balance_check(const struct target *target, const struct view *view,
                    const struct balance_goal *goal) {

@@ -13,6 +13,8 @@ struct balance_goal {
     bool is_by_slots;           /* a rebalance gives equal numbers of slots, whatever their size */
 };
 
+/* Returns if no node is too old for a goal. The functions that take one begin with this. */
+void balance_check_versions(const struct view *view);
 /* Returns if the cluster would accept the goal. It changes nothing. */
 void balance_check(const struct target *target, const struct view *view,
                    const struct balance_goal *goal);

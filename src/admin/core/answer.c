@@ -63,6 +63,11 @@ bool answer_next_cluster_node(struct bytes *lines, struct address *address, stru
     return false;
 }
 
+int64_t answer_release(const struct answer *answer) {
+    struct bytes rest = answer_field(answer, "hamok_version"), minor;
+    return text_skip(&rest, "0.") && text_split(&rest, '.', &minor) ? text_number(minor) : -1;
+}
+
 static struct bytes own_line(const struct answer *answer) {
     struct bytes info = buffer_bytes(&answer->info), id = answer_field(answer, "raft_node_id"),
                  line;

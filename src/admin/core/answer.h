@@ -40,6 +40,8 @@ void answer_clear(struct answer *answer);
 struct bytes answer_field(const struct answer *answer, const char *name);
 int64_t answer_number(const struct answer *answer, const char *name); /* -1 if absent */
 bool answer_has(const struct answer *answer, const char *name, const char *value);
+/* The N of its version 0.N, which is the highest feature level that it supports, or -1. */
+int64_t answer_release(const struct answer *answer);
 /* The ID of its Raft group, or its replication ID if the user may not run RAFT STATUS. Empty before
  * the bootstrap. */
 struct bytes answer_group(const struct answer *answer);

@@ -111,8 +111,7 @@ static void read_answer(struct node *node, int64_t unix_seconds) {
     node->disk_free_bytes = answer_number(answer, "disk_free_bytes");
     read_memory(node);
     if (!node->is_witness) node->keys = count_keys(answer);
-    struct bytes rest = node->version, minor;
-    if (text_skip(&rest, "0.") && text_split(&rest, '.', &minor)) node->level = text_number(minor);
+    node->level = answer_release(answer);
     int64_t expiry = answer_number(answer, "tls_certificate_expires");
     if (expiry > 0)
         node->certificate_days = expiry > unix_seconds ? (expiry - unix_seconds) / DAY_SECONDS : 0;

@@ -234,8 +234,7 @@ static void run_help(struct command_call *call) {
         "NODES",
         "    Return all nodes with their addresses, roles and slots, one per line.",
         "REBALANCE [SLOTS [EVICT]] [WITHGOAL] [DRYRUN] | REBALANCE STATUS|CANCEL",
-        "    Move slots until all shards have the same amount of data or slots; or show or end "
-        "that.",
+        "    Move slots until all shards have equal data or slots; or show or end that.",
         "    WITHGOAL returns the goal's number. DRYRUN only returns the plan.",
         "REPLICAS <node-id>",
         "    Return the replicas of a master, in the format of NODES.",
@@ -409,7 +408,7 @@ static const struct command subcommands[] = {
      .since = "7.0.0",
      .complexity = "O(N) for N slots",
      .summary = "Start to move all slots away from shards, and remove them",
-     .arguments = "s:id* t:evict=EVICT?"},
+     .arguments = "s:id* t:evict=EVICT? t:withgoal=WITHGOAL? t:dryrun=DRYRUN?"},
     {.name = "cluster|failover",
      .scope = SCOPE_SHARD,
      .run = run_failover,
@@ -562,7 +561,8 @@ static const struct command subcommands[] = {
      .since = "7.0.0",
      .complexity = "O(N) for N slots",
      .summary = "Start to spread the data evenly over the shards, or show or cancel that",
-     .arguments = "o:action?(t:status=STATUS t:cancel=CANCEL)"},
+     .arguments = "o:action?(t:status=STATUS t:cancel=CANCEL t:slots=SLOTS) t:evict=EVICT? "
+                  "t:withgoal=WITHGOAL? t:dryrun=DRYRUN?"},
     {.name = "cluster|replicas",
      .scope = SCOPE_REFUSED,
      .run = run_replicas,

@@ -250,6 +250,7 @@ static void note_implied_rights(struct rights *rights) {
         {"raft|feed", .writers = {"xadd"}, .option = "create", .option_at = 2},
         {"cluster|claimslots", .writers = {DELETERS}, .option = "discard", .writes_any_key = true},
         {"cluster|drain", .writers = {DELETERS}, .option = "evict", .writes_any_key = true},
+        {"cluster|rebalance", .writers = {DELETERS}, .option = "evict", .writes_any_key = true},
         {"cluster|migrateslots", .writers = {DELETERS}, .option = "evict", .writes_any_key = true},
     };
 #undef DELETERS

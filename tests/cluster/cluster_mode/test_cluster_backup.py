@@ -13,7 +13,7 @@ import threading
 import pytest
 
 from harness import build, nodes, shards
-from harness.admin import HAMOK_BACKUP
+from harness.admin import HAMOK_BACKUP, HAMOK_REBALANCE
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.replicas import info
@@ -247,10 +247,10 @@ def test_scripts_with_tls_and_resp3(directory):
     client = (f"redis-cli --tls --cacert {directory}/ca.crt "
               f"--cert {directory}/client.crt --key {directory}/client.key")
     with cluster as groups:
-        # Enough keys that the script has to wait for the migration.
+        # Enough keys that hamok-rebalance has to wait for the migration.
         expect(groups[0].do("EVAL", "for i = 0, 9999 do redis.call('SET', 'k' .. i, i) end", 0), None, "EVAL")
         moved = {key for key in map("k{}".format, range(10000)) if shards.key_slot(key) >= 8192}
-        result = run_script("rebalance", *("%s:%d" % node.address for (node,) in groups[:2]),
+        result = run_script(HAMOK_REBALANCE, *("%s:%d" % node.address for (node,) in groups[:2]),
                             REDIS_CLI="redis-cli -3")
         assert result.returncode == 0, result
         shards.meet(groups[2], groups[0])

@@ -10,7 +10,7 @@ import subprocess
 import pytest
 
 from harness import build, nodes, sentinels, shards
-from harness.admin import HAMOK_BACKUP
+from harness.admin import HAMOK_BACKUP, HAMOK_REBALANCE
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.nodes import RedisServer
@@ -90,8 +90,8 @@ def test_listeners():
         expect(operator.info_fields("redis_mode", "cluster_client_port"), ["standalone", "0"], "port-mode in a file")
         expect(info(f"{node.directory}/socket", "redis_mode"), ["standalone"], "unixsocket follows port-mode")
         expect(info(f"{node.directory}/admin.sock", "redis_mode"), ["cluster"], "the admin socket does not")
-        status, output = run(build.ROOT / "scripts/rebalance", "%s:%d" % node.address)
-        check(status == 0 and "over 1 shard" in output, f"the script needs no port for cluster clients: {output}")
+        status, output = run(HAMOK_REBALANCE, "%s:%d" % node.address)
+        check(status == 0 and "over 1 shard" in output, f"it needs no port for cluster clients: {output}")
 
         with socket.create_server(local(nodes.free_port([]))) as taken:
             reply = operator.do("CONFIG", "SET", "standalone-port", taken.getsockname()[1], "port-mode", "cluster")
@@ -213,7 +213,7 @@ def test_same_address():
 
         give_port_to_standalone_clients(other)
         expect(do(other, "CLUSTER", "MEET", *first.address), "+OK", "MEET between two standalone ports")
-        succeeds(build.ROOT / "scripts/rebalance", "%s:%d" % first.address, "%s:%d" % other.address)
+        succeeds(HAMOK_REBALANCE, "%s:%d" % first.address, "%s:%d" % other.address)
         ports = {node.cluster[1] for node in (first, second, other)}
         for node in (first, other):
             with Connection(node.cluster) as client:

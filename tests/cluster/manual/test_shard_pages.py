@@ -34,18 +34,10 @@ $ for port in 7001 7002 7003; do cli -p $port DBSIZE; done
 (integer) 2
 (integer) 1
 (integer) 0
-$ REDIS_CLI=cli scripts/rebalance 127.0.0.1:7001 127.0.0.1:7002 || echo $?
-rebalance: the cluster also has the shard of 127.0.0.1:7003: list it, or add --remove-others
-1
-$ REDIS_CLI=cli scripts/rebalance 127.0.0.1:7001 127.0.0.1:7001 || echo $?
-rebalance: 127.0.0.1:7001 and 127.0.0.1:7001 are in the same group: list one node of each
-1
 $ cli -p 7003 CONFIG SET maxmemory 1
 OK
-$ REDIS_CLI=cli scripts/rebalance --skip-checks 127.0.0.1:7001 127.0.0.1:7002 127.0.0.1:7003 || echo $?
-Moving 1384 slots from 127.0.0.1:7001 to 127.0.0.1:7003
-rebalance: the migration did not finish: the target would exceed 90% of its maxmemory
-1
+$ REDISCLI_AUTH=secret scripts/rebalance 127.0.0.1:7001 127.0.0.1:7002 127.0.0.1:7003 2>&1 | grep -o 'exceed 90%'
+exceed 90%
 $ cli -p 7001 GET a
 "a"
 """

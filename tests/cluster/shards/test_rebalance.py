@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from harness import build, corpus, dataset, nodes, packages, programs, shards
+from harness import admin, build, corpus, dataset, nodes, packages, programs, shards
 from harness.checks import check, expect
 from harness.cluster_clients import LIBRARIES, MORE_LIBRARIES, Client, await_progress, check_data
 from harness.waits import PATIENCE_SECONDS
@@ -112,8 +112,10 @@ def run(*command):
     return done.returncode, re.sub(r"\x1b\[[0-9;]*m", "", done.stdout)
 
 
-def script_command(_groups, wanted):
-    return [build.ROOT / "scripts/rebalance", "--remove-others", *map(address, wanted)]
+def hamok_command(groups, wanted):
+    if wanted == groups:
+        return [admin.PROGRAM, "--url", f"redis://{address(groups[0])}", "rebalance", "--by", "slots"]
+    return [admin.HAMOK_REBALANCE, "--remove-others", *map(address, wanted)]
 
 
 def valkey_command(groups, wanted):
@@ -152,8 +154,8 @@ def set_pace(groups, percent):
 
 
 def rebalance(groups, wanted, command, victims, pace):
-    """Returns the number of killed leaders. A balancer fails when its node dies, so it is repeated. It also fails while
-    its former migration goes on, which may take any time as long as slots move. `pace` applies until the last
+    """Returns the number of killed leaders. valkey-cli fails when its node dies, so it is repeated. It also fails
+    while its former migration goes on, which may take any time as long as slots move. `pace` applies until the last
     kill."""
     kills = 0
     victims = list(victims)
@@ -172,6 +174,9 @@ def rebalance(groups, wanted, command, victims, pace):
                 kills += len(hit)
             set_pace(groups, pace if victims else 100)
             status, output = balancer.result()
+            if command is hamok_command:
+                check(status == 0, f"hamok outlasts the failures:\n{output}")
+                break
             # valkey-cli exits with 0 even if a migration was refused.
             if status == 0 and "failed" not in output and kills == kills_before:
                 break
@@ -209,22 +214,22 @@ def remove(groups):
 
 
 @pytest.mark.parametrize("is_thorough, uses_valkey", [
-    pytest.param(False, False, id="script", marks=pytest.mark.full),
+    pytest.param(False, False, id="hamok", marks=pytest.mark.full),
     pytest.param(True, False, id="thorough", marks=pytest.mark.long),
     pytest.param(True, True, id="valkey", marks=[pytest.mark.long, pytest.mark.valkey])])
 def test_rebalance(is_thorough, uses_valkey):
     """`is_thorough`: more keys, more kills, and the newer Node.js libraries. `uses_valkey`: balance with the valkey-cli
-    next to HAMOK_VALKEY instead of scripts/rebalance."""
+    next to HAMOK_VALKEY instead of hamok."""
     tools = programs.find_or_skip("valkey").removesuffix("-server") if uses_valkey else "redis"
-    command = valkey_command if uses_valkey else script_command
+    command = valkey_command if uses_valkey else hamok_command
     victims = VICTIMS + (MORE_VICTIMS if is_thorough else [])
     pace = 15 if is_thorough else 5  # With few keys, only a slow migration lasts until the kills.
     names = ["redis-py", "ioredis", "bullmq", *(["ioredis-6", "redis-6"] if is_thorough else [])]
     packages.install(build.NPM)
-    with shards.Shards(build.SERVER, [3, 3, 3], meet=uses_valkey) as groups:
+    with shards.Shards(build.SERVER, [3, 3, 3]) as groups:
         first = groups[0]
         create_data(first, 150_000 if is_thorough else 5000)
-        before = read_data(groups if uses_valkey else [first])
+        before = read_data(groups)
         clients = [Client(name, {**LIBRARIES, **MORE_LIBRARIES}[name], first, build.NPM, SHARDS_ARE_REMOVED="yes",
                           PAUSE_MS="50" if is_thorough else "200") for name in names]
         try:

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from harness import build, shards
+from harness import balancer, build, shards
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.sentinels import fields
@@ -151,7 +151,8 @@ def test_failovers_under_load():
 @pytest.mark.smoke
 def test_bad_input(groups):
     first, second, third = groups
-    for words in (("REBALANCE", "NOW"), ("REBALANCE", "STATUS", "x"), ("REBALANCE", "CANCEL", "x")):
+    for words in (("REBALANCE", "NOW"), ("REBALANCE", "STATUS", "x"), ("REBALANCE", "CANCEL", "x"),
+                  ("REBALANCE", "EVICT"), ("REBALANCE", "CANCEL", "DRYRUN"), ("REBALANCE", "SLOTS", "SLOTS")):
         expect_refusal(first.do("CLUSTER", *words), "syntax error")
     expect_refusal(first.do("CLUSTER", "DRAIN"), "wrong number of arguments")
     for name in ("", "f" * 40, "a\r\n+OK", "x" * 100000):
@@ -167,7 +168,17 @@ def test_bad_input(groups):
         expect(connection.do("AUTH", "app", "secret"), "+OK", "AUTH")
         expect_refusal(connection.do("CLUSTER", "REBALANCE"), "NOPERM")
         expect_refusal(connection.do("CLUSTER", "DRAIN", "x"), "NOPERM")
+        expect(first.do("ACL", "SETUSER", "mover", "on", ">secret", "+cluster"), "+OK", "a user who may not delete")
+        expect(connection.do("AUTH", "mover", "secret"), "+OK", "AUTH")
+        expect_refusal(connection.do("CLUSTER", "REBALANCE", "SLOTS", "EVICT", "WITHGOAL"), "NOPERM")
+        check(not shards.is_error(balancer.ask(connection, "REBALANCE", "SLOTS", "DRYRUN")), "without EVICT")
+    with Connection(third.leader()) as operator:
+        plan = fields(balancer.ask(operator, "DRAIN", first.node_id(), "EVICT", "DRYRUN"))
+    expect((plan["measure"], sorted(fields(shard)["share"] for shard in plan["shards"])), ("slots", [0, 8192, 8192]),
+           "a plan")
+    expect_refusal(third.do("CLUSTER", "DRAIN", *(group.node_id() for group in groups), "DRYRUN"), "the last shard")
     expect(cluster_info(first)["cluster_rebalance_state"], "none", "no goal has begun")
+    expect(second.do("CLUSTER", "REBALANCE", "WITHGOAL"), 1, "the goal's number")
 
 
 def test_waiting_and_cancelling(groups):

@@ -5,6 +5,7 @@ import subprocess
 import pytest
 
 from harness import build, shards
+from harness.admin import HAMOK_REBALANCE
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.sentinels import fields
@@ -111,7 +112,7 @@ def test_migrateslots():
 def test_rebalance_tool():
     with cache("volatile-lru", 0.25) as (small, large):
         def rebalance(*options):
-            return subprocess.run([build.ROOT / "scripts/rebalance", *options,
+            return subprocess.run([HAMOK_REBALANCE, *options,
                                    *("%s:%d" % group[0].address for group in (large, small))],
                                   capture_output=True, text=True, check=False, timeout=PATIENCE_SECONDS)
 

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from harness import build, dataset, nodes
-from harness.admin import HAMOK_BACKUP
+from harness.admin import HAMOK_BACKUP, HAMOK_REBALANCE
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact
@@ -33,7 +33,7 @@ def back_up(port, target, *options, **environment):
 
 def expect_cause(text, port, target, **environment):
     """hamok-rebalance must explain the failure in the same way."""
-    rebalance = subprocess.run([build.ROOT / "scripts/rebalance", f"127.0.0.1:{port}"], capture_output=True, text=True,
+    rebalance = subprocess.run([HAMOK_REBALANCE, f"127.0.0.1:{port}"], capture_output=True, text=True,
                                timeout=PATIENCE_SECONDS, check=False, env={**os.environ, **environment})
     for done in (run(port, target, **environment), rebalance):
         check(done.returncode == 1 and text in done.stderr and done.stderr.count("\n") == 1, f"{environment}: {done}")

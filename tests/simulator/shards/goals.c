@@ -22,6 +22,7 @@ struct accepted {
 
 struct goals {
     bool is_wanted, rebalances_on_join;
+    bool is_by_slots; /* the last goal, and half of the others */
     enum stage stage;
     struct accepted accepted[GROUPS_MAX];
     uint64_t moved_for[SLOT_COUNT]; /* the number of the last goal that moved the slot */
@@ -46,6 +47,7 @@ struct goals *goals_create(const struct world_options *options) {
     goals->is_wanted = draw(options->seed, 0, 8) == 0 || (options->planted_shards & own_bugs) != 0;
     goals->is_wanted &= !options->has_standalone && !options->has_memory;
     goals->rebalances_on_join = draw(options->seed, 1, 3) == 0;
+    goals->is_by_slots = draw(options->seed, 3, 4) == 0 && options->planted_shards == 0;
     goals->drained = NO_GROUP;
     return goals;
 }
@@ -171,6 +173,11 @@ static bool write_words(struct world *world, struct buffer *out, const char *wor
     return true;
 }
 
+static bool write_rebalance(struct world *world, bool is_by_slots, struct buffer *out) {
+    return write_words(
+        world, out, is_by_slots ? "RAFT SHARDS REBALANCE SLOTS WITHGOAL" : "RAFT SHARDS REBALANCE");
+}
+
 static bool write_drain(struct world *world, uint32_t group, struct buffer *out) {
     struct shard_id id = id_of(&world->coordinator->groups[group]);
     char words[64];
@@ -185,7 +192,8 @@ static bool ask_at_random(struct world *world, struct buffer *out) {
         storages_settings(storages)->cluster_rebalance != REBALANCE_ON_JOIN)
         return world_chance(world, 300) && write_words(world, out, "RAFT SET cluster-rebalance 1");
     uint64_t choice = world_below(world, 1000);
-    if (choice < 60) return write_words(world, out, "RAFT SHARDS REBALANCE");
+    if (choice < 60)
+        return write_rebalance(world, coordinator->goals->is_by_slots && choice < 30, out);
     if (choice < 75) return write_words(world, out, "RAFT SHARDS REBALANCE CANCEL");
     return choice < 80 &&
            write_drain(world, (uint32_t)world_below(world, coordinator->group_count), out);
@@ -219,8 +227,8 @@ static bool pursue(struct world *world, struct buffer *out) {
             return write_drain(world, goals->drained, out);
     }
     bool has_failed = goal.state == GOAL_FAILED || goal.state == GOAL_CANCELLED;
-    return (!is_new || has_failed || !goal.rebalances) &&
-           write_words(world, out, "RAFT SHARDS REBALANCE");
+    return (!is_new || has_failed || !goal.rebalances || goal.is_by_slots != goals->is_by_slots) &&
+           write_rebalance(world, goals->is_by_slots, out);
 }
 
 bool goals_ask(struct world *world, bool is_finishing, struct buffer *out) {
@@ -277,6 +285,7 @@ bool goals_are_reached(struct coordinator *coordinator) {
     struct balance_goal goal;
     read_newest_goal(coordinator, &goal);
     return goal.number > goals->old_number && goal.rebalances &&
+           goal.is_by_slots == goals->is_by_slots &&
            (goal.state == GOAL_DONE || goal.state == GOAL_UNEVEN) &&
            (goals->drained == NO_GROUP ||
             !ownership_is_listed(&coordinator->groups[goals->drained]));
@@ -292,11 +301,12 @@ void goals_judge(struct coordinator *coordinator) {
     struct world *first = &coordinator->groups[0];
     struct balance_goal goal;
     read_newest_goal(coordinator, &goal);
+    bool is_by_slots = goal.measure == MEASURE_SLOTS || coordinator->goals->is_by_slots;
     uint64_t most = 0, least = UINT64_MAX, largest = 0, expired = coordinator->goals->old_bytes;
     for (uint32_t group = 0; group < coordinator->group_count; group++) {
         if (!ownership_is_listed(&coordinator->groups[group])) continue;
         struct shard_data data = measure(&coordinator->groups[group]);
-        uint64_t load = goal.measure == MEASURE_SLOTS ? data.slots : data.bytes;
+        uint64_t load = is_by_slots ? data.slots : data.bytes;
         if (load > most) most = load;
         if (load < least) least = load;
         if (data.largest_slot_bytes > largest) largest = data.largest_slot_bytes;
@@ -304,7 +314,7 @@ void goals_judge(struct coordinator *coordinator) {
     }
     uint64_t allowed = most * BALANCE_SPREAD_PERCENT / 100 + 2 * expired;
     if (goal.state == GOAL_UNEVEN) allowed += 2 * largest;
-    if (goal.measure == MEASURE_SLOTS) allowed = 1;
+    if (is_by_slots) allowed = 1;
     if (most - least > allowed)
         world_violation(first, "the goal has ended, but the shards have between %llu and %llu: %s",
                         (unsigned long long)least, (unsigned long long)most, goal.reason);

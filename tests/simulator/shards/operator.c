@@ -415,5 +415,6 @@ bool operator_take(struct world *world, const struct reply_value *value) {
                     value->text.data);
         operator_of(world)->next_us = world->now_us + world_paced_us(world, 100, 2);
     }
-    return value->type == REPLY_ERROR || dialogue_is_status(value, "OK");
+    bool is_goal = value->type == REPLY_INTEGER && goals_are_wanted(world->coordinator);
+    return value->type == REPLY_ERROR || is_goal || dialogue_is_status(value, "OK");
 }

@@ -81,7 +81,7 @@ static void begin(uint32_t count, uint32_t filled, uint64_t slot_bytes) {
         model.bytes[slot] = slot_bytes;
     }
     for (uint32_t i = 0; i < SHARDS_MAX; i++)
-        model.statuses[i] = (struct shard_status){.is_known = true, .level = LEVEL_OF_BALANCING};
+        model.statuses[i] = (struct shard_status){.is_known = true, .level = LEVEL_NEWEST};
 }
 
 /* As the apply does, through the stored form. */

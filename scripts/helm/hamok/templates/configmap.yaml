@@ -26,13 +26,15 @@ data:
   hamok.conf: | {{- include "hamok.conf" . | nindent 4 }}
   {{- /* Only a node with an empty volume uses it. It is a file of its own so that scaling restarts no pod. */}}
   bootstrap.conf: | {{- include "hamok.bootstrap" . | nindent 4 }}
-  {{- /* Only the pods of 0.24 mount "rebalance" and "shards". They could not start without these keys. */}}
-  {{- range $name := list "cli" "rebalance" }}
-  {{ $name }}: | {{- include "hamok.script" (list $ $name) | nindent 4 }}
-  {{- end }}
-  {{- range $name := list "shards" "reshard" }}
-  {{ $name }}: | {{- include "hamok.script" (list $ $name) | replace "@NAME@" (include "hamok.name" $) | replace "@DOMAIN@" (include "hamok.domain" $) | replace "@PORT@" (include "hamok.clusterPort" $) | nindent 4 }}
-  {{- end }}
+  cli: | {{- include "hamok.script" (list . "cli") | nindent 4 }}
+  reshard: | {{- include "hamok.script" (list . "reshard") | replace "@NAME@" (include "hamok.name" .) | replace "@DOMAIN@" (include "hamok.domain" .) | replace "@PORT@" (include "hamok.clusterPort" .) | nindent 4 }}
+  {{- /* Only the pods of 0.24 mount these two. They could not start without them. */}}
+  rebalance: |
+    #!/bin/sh
+    exec hamok-rebalance "$@"
+  shards: |
+    #!/bin/sh
+    exec /etc/hamok/reshard "$@"
   {{- if not .shard }}
   {{- range $name := list "backup" "backup-shards" }}
   {{ $name }}: | {{- include "hamok.script" (list $ $name) | nindent 4 }}

@@ -106,6 +106,12 @@ static bool is_permitted(const struct command_call *call, struct bytes user) {
            VERDICT_ALLOWED;
 }
 
+/* A home ignores a request with words that its level lacks, which would hold up all later ones. */
+static bool needs_higher_level(const struct command_call *call, uint32_t level) {
+    return call->command->id == COMMAND_ID_RAFT_SHARDS && level < LEVEL_OF_GOAL_OPTIONS &&
+           balance_command_level(call->args, call->count) >= LEVEL_OF_GOAL_OPTIONS;
+}
+
 /* Fills in the command and its arguments, which `args` holds. False if it is no change. */
 static bool read_command(struct wire *wire, struct command_call *call, struct buffer *args) {
     uint16_t id = wire_u16(wire);
@@ -120,8 +126,7 @@ static bool read_command(struct wire *wire, struct command_call *call, struct bu
            level_has_command(storages_level(call->storages), command) &&
            command_arity_fits(command, call->count) &&
            command->changes_catalog(call->args, call->count) &&
-           (id != COMMAND_ID_RAFT_SHARDS ||
-            balance_command_level(call->args, call->count) <= storages_level(call->storages));
+           !needs_higher_level(call, storages_level(call->storages));
 }
 
 struct receipt_limit {
@@ -210,6 +215,11 @@ static uint64_t enqueue(const struct command_call *call) {
     if (!catalog_unifies(call) &&
         catalog_is_apart(&storages->shards->catalog.head, &home->status)) {
         reply_error(call->reply, "TRYAGAIN the owner of slot 0 is changing: not executed");
+        return 0;
+    }
+    if (needs_higher_level(call, home->status.level)) {
+        reply_error(call->reply, "ERR the shard that owns slot 0 has a node that is older than "
+                                 "0.25: upgrade it");
         return 0;
     }
     struct buffer request = {0};

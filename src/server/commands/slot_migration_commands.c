@@ -98,18 +98,6 @@ static void show_goal(struct command_call *call) {
     if (require_shards(call)) balance_reply_status(storages_shards(call->storages), call->reply);
 }
 
-/* The shard with slot 0 runs the command, and could not even refuse words that it does not know. */
-static bool require_level(struct command_call *call, uint32_t level) {
-    struct balance_cluster cluster;
-    char reason[SHARD_REASON_SIZE] = "this shard has a node that is older than 0.25: upgrade it";
-    balance_cluster_read(storages_shards(call->storages), &cluster);
-    if (level < LEVEL_OF_GOAL_OPTIONS ||
-        (command_has_level(call, level) && !balance_lacks_options(&cluster, reason)))
-        return true;
-    reply_error_format(call->reply, "ERR %s", reason);
-    return false;
-}
-
 /* Completes the substitute with the call's options, which begin at `at`. */
 static void request_goal(struct command_call *call, struct log_arguments *arguments, uint32_t at) {
     bool is_dry = at < call->count && command_option(call, call->count - 1, "dryrun");
@@ -120,8 +108,8 @@ static void request_goal(struct command_call *call, struct log_arguments *argume
     if (!balance_request_parse(arguments->args, arguments->count, &request) ||
         (is_dry && request.cancels))
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
-    else if (!require_level(call, request.level))
-        return;
+    else if (request.level >= LEVEL_OF_GOAL_OPTIONS && !command_has_level(call, request.level))
+        reply_error(call->reply, "ERR this shard has a node that is older than 0.25: upgrade it");
     else if (is_dry)
         balance_reply_plan(call, &request);
     else

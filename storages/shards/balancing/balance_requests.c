@@ -93,6 +93,7 @@ bool balance_request_apply(const struct balance_request *request, struct balance
                            char reason[static SHARD_REASON_SIZE]) {
     if (request->cancels) return cancel(goal, cluster, reason);
     if (balance_is_unsupported(cluster, reason)) return false;
+    if (request->is_by_slots && balance_lacks_options(cluster, reason)) return false;
     if (request->drained.size > 0)
         return drain(goal, cluster, request->drained, request->may_evict, reason);
     rebalance(request, goal, cluster);

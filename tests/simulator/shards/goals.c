@@ -173,6 +173,17 @@ static bool write_words(struct world *world, struct buffer *out, const char *wor
     return true;
 }
 
+/* A goal by slots would wait for a group that is never upgraded. */
+static bool uses_slots(const struct coordinator *coordinator) {
+    for (uint32_t group = 0; group < coordinator->group_count; group++) {
+        const struct world *world = &coordinator->groups[group];
+        if (ownership_state(world) == NULL ||
+            storages_level(replica_storages(world_newest(world))) < LEVEL_OF_GOAL_OPTIONS)
+            return false;
+    }
+    return coordinator->goals->is_by_slots;
+}
+
 static bool write_rebalance(struct world *world, bool is_by_slots, struct buffer *out) {
     return write_words(
         world, out, is_by_slots ? "RAFT SHARDS REBALANCE SLOTS WITHGOAL" : "RAFT SHARDS REBALANCE");
@@ -192,8 +203,7 @@ static bool ask_at_random(struct world *world, struct buffer *out) {
         storages_settings(storages)->cluster_rebalance != REBALANCE_ON_JOIN)
         return world_chance(world, 300) && write_words(world, out, "RAFT SET cluster-rebalance 1");
     uint64_t choice = world_below(world, 1000);
-    if (choice < 60)
-        return write_rebalance(world, coordinator->goals->is_by_slots && choice < 30, out);
+    if (choice < 60) return write_rebalance(world, uses_slots(coordinator) && choice < 30, out);
     if (choice < 75) return write_words(world, out, "RAFT SHARDS REBALANCE CANCEL");
     return choice < 80 &&
            write_drain(world, (uint32_t)world_below(world, coordinator->group_count), out);
@@ -276,6 +286,7 @@ void goals_pursue(struct coordinator *coordinator) {
         goals->drained = (uint32_t)world_below(first, coordinator->group_count);
     goals->grows = world_chance(first, 350);
     goals->writes_left = goals->grows ? 60 : 0;
+    goals->is_by_slots = uses_slots(coordinator);
     goals->stage = STAGE_PURSUING;
     goals_ask_anew(coordinator);
 }

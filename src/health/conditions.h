@@ -88,8 +88,7 @@ CONDITION(NOT_READY, "not-ready", OUT, DEGRADED, STARTING, "operate/monitoring.m
 CONDITION(QUORUM_LOST, "quorum-lost", OUTAGE, STOPPED, CRITICAL,
     "operate/disaster-recovery.md#recover-from-one-survivor",
     "there is no quorum, because too many members have lost their data directories",
-    "mount their volumes and restart them. If their data is lost, stop {node}",
-    .purpose = "Then, on its machine", .command = "hamok-server --dir {value} --recover")
+    "mount their volumes and restart them", .purpose = "If their data is lost", .command = "hamok recover")
 CONDITION(WITNESS_DISAGREES, "no-agreement", OUTAGE, STOPPED, CRITICAL, "operate/disaster-recovery.md#diverged-node",
     "the data nodes' states differ, and no majority of them agrees",
     "keep the directory of the witness {node}: an export of it can show which state is right")
@@ -188,14 +187,15 @@ CONDITION(SHARD_UNREACHABLE, "shard-unreachable", SERVING, DEGRADED, WARNING, "o
     "start the nodes of that shard, or check the network between the shards, including port + 10000")
 CONDITION(SHARD_FULL, "other-shard-full", SERVING, NO_WRITES, WARNING, "operate/shards.md",
     "another shard has run out of memory or disk space",
-    "add memory or disk space there. For memory, CLUSTER REBALANCE may help")
+    "add memory or disk space there", .purpose = "To move keys to the other shards", .command = "hamok rebalance")
 CONDITION(SHARD_DEGRADED, "other-shard-degraded", SERVING, DEGRADED, WARNING, "operate/shards.md",
     "another shard has a node that is down", "run hamok status on a node of that shard")
 CONDITION(MIGRATION_FAILED, "migration-failed", SERVING, DEGRADED, WARNING, "reference/cluster-commands.md",
     "the last slot migration from the shard of {node} failed",
     "run CLUSTER GETSLOTMIGRATIONS for the reason. No data was lost")
 CONDITION(REBALANCE_FAILED, "rebalance-failed", SERVING, DEGRADED, WARNING, "operate/shards.md",
-    "the last rebalance or drain failed", "run CLUSTER REBALANCE STATUS for the reason, and start it again")
+    "the last rebalance or drain failed",
+    "run CLUSTER REBALANCE STATUS for the reason, and repeat hamok rebalance or hamok shard remove")
 CONDITION(SHARDS_APART, "shards-apart", SERVING, DEGRADED, WARNING, "operate/shards.md",
     "the shards have separate users, functions and settings", "compare them, and run CLUSTER UNIFY to share them")
 CONDITION(SHARDS_BEHIND, "shards-behind", SERVING, DEGRADED, WARNING, "operate/shards.md",

@@ -234,7 +234,9 @@ static struct step choose_step(const struct subject *subject) {
         return (struct step){"To set the limit on all nodes", "hamok set maxmemory SIZE"};
     }
     if (step < HEALTH_STEP_FREE_MEMORY) return change_members(subject, step);
-    if (facts->has_other_shards) return (struct step){0};
+    if (facts->has_other_shards)
+        return (struct step){"To see whether other shards can take keys",
+                             "hamok rebalance --dry-run"};
     return (struct step){"To find the largest keys", "hamok cli --memkeys"};
 }
 

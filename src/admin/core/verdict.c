@@ -339,12 +339,19 @@ static void judge_quorum(struct judge *judge, const struct census *census) {
     }
     const char *verb = names[0] == '\0' ? "is" : "are";
     append(names, "%s%s", names[0] == '\0' ? "" : " and ", last->name);
-    append(add(judge, census->outage, "no-quorum", "there is no quorum, because %s %s down", names,
-               verb)
-               ->next,
-           "start %s, or repair the network. If the data is lost, see "
-           "operate/disaster-recovery.md#lost-quorum in the manual",
-           names);
+    char *next = add(judge, census->outage, "no-quorum", "there is no quorum, because %s %s down",
+                     names, verb)
+                     ->next;
+    bool has_survivor = census->shard->reporter != NULL;
+    append(next,
+           "start %s, or repair the network (see operate/disaster-recovery.md#lost-quorum in the "
+           "manual). If %s: ",
+           names, has_survivor ? "the data is lost" : "no data directory has survived");
+    char command[FINDING_SIZE] = "";
+    append(command,
+           has_survivor ? "hamok\trecover" : "hamok\tshard\tremove\t%s\t--lost\t--from\tBACKUP",
+           last->name);
+    append_command(next, bytes_of_text(command), judge->options);
 }
 
 static size_t count_from(const struct verdict *verdict, int severity) {

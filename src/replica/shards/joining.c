@@ -101,8 +101,7 @@ static bool replaces_shard(const struct replica *replica, const struct shard_rep
         if (!shard_report_has_address(report, address)) continue;
         buffer_append_format(error,
                              "%s:%u belongs to a shard that has lost its data: start it from its "
-                             "old directories, or send CLUSTER FORGET <shard-id> FORCE VACANT to "
-                             "another shard",
+                             "old directories, or stop its nodes and run hamok shard remove --lost",
                              address->host, address->port);
         return true;
     }

@@ -260,8 +260,7 @@ static void observe_group(struct look *look) {
     uint32_t interim = status_interim_leader(server);
     if (paced != 0) health_raise(&look->facts, HEALTH_PACED, paced, NULL);
     if (interim != 0) health_raise(&look->facts, HEALTH_WITNESS_LEADS, 0, name_of(look, interim));
-    health_raise(&look->facts, HEALTH_QUORUM_LOST, 0, /* if the volumes of a majority are lost */
-                 look->audience == HEALTH_FOR_OPERATOR ? server->directory : "DIR");
+    group(look, HEALTH_QUORUM_LOST, true); /* It stays if the volumes of a majority are lost. */
     group(look, HEALTH_NO_CANDIDATE, outage_is_due_to_priority(server));
     own(look, HEALTH_BELOW_FLOOR, replica_leader_is_below_floor(look->replica));
     if (replica_outage(look->replica) == OUTAGE_DISKS)

@@ -142,6 +142,8 @@ def test_a_shard_is_down():
         for letter in "bcd":
             setup.nodes[f"{letter}.example"].kill()
         await_fact(lambda: "there is no quorum" in setup.run("status").stdout, "the shard is down")
+        advice = setup.run("status").stdout
+        check(re.search("hamok shard remove [bc].example --lost --from BACKUP --setup ", advice), advice)
         for letter in "bd":
             refuse(setup, "there is no quorum", "remove", f"{letter}.example", "--yes")
             refuse(setup, "there is no quorum", "add", "e.example", "--replace", f"{letter}.example")

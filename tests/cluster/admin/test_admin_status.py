@@ -205,7 +205,7 @@ def test_lost_volumes_and_recovery():
     await_text(setup, 1, "c.example runs with an empty data directory", "hamok add c.example --replace c.example")
     wait_until(lambda: setup.run("cli", "GET", "key").stdout == "old\n", "an empty node is no obstacle")
     start_empty(b)
-    await_text(setup, 2, "too many members have lost their data directories", "--recover")
+    await_text(setup, 2, "too many members have lost their data directories", "hamok recover")
     done = setup.run("add", "c.example", "--replace", "c.example")
     expect(done.returncode, 1, done)
     check("hamok add" not in done.stderr + setup.run("status").stdout, "advice that cannot work")

@@ -174,9 +174,9 @@ def lose_two_volumes(setup, a, b, c):
     for machine in (b, c):
         machine.start()
     finding = web.await_finding(a, "quorum-lost", "stopped")
-    expect(finding["command"], "hamok-server --dir DIR --recover", "the page shows no path")
+    expect(finding["command"], "hamok recover", "the page's advice")
     advice = setup.run("status").stdout
-    check("hamok add" not in advice and f"hamok-server --dir {a.etc}/data --recover" in advice, advice)
+    check("hamok add" not in advice and f"hamok recover --setup {setup.path}" in advice, advice)
     a.kill()
     recover = [build.SERVER, "--dir", a.etc / "data", "--recover"]
     index = subprocess.run(recover, capture_output=True, text=True, check=False).stderr.split()[-1]

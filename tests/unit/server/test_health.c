@@ -91,7 +91,9 @@ static const struct {
 
     /* Memory */
     {{THREE, IS(MEMORY_FULL) = C}, "memory-full:3:no-writes", "hamok cli --memkeys"},
-    {{THREE, IS(MEMORY_FULL) = C, .has_other_shards = true}, "memory-full:3:no-writes"},
+    {{THREE, IS(MEMORY_FULL) = C, .has_other_shards = true},
+     "memory-full:3:no-writes",
+     "hamok rebalance --dry-run"},
     {{THREE, IS(MEMORY_FULL) = C, .is_fullest_smallest = true},
      "memory-full:3:no-writes",
      "hamok add NEW --replace c"},
@@ -182,11 +184,10 @@ Test(health, foreign_text_stays_text) {
 
 Test(health, a_majority_of_empty_volumes_needs_a_recovery) {
     struct health_facts facts = {LEADERLESS(A | B | C), IS(VOLUME_LOST) = B | C};
-    health_raise(&facts, HEALTH_QUORUM_LOST, 0, "/my data");
+    health_raise(&facts, HEALTH_QUORUM_LOST, 0, NULL);
     struct health_findings findings = health_assess(&facts);
     cr_assert_eq(findings.count, 3);
-    expect_command(&findings.at[0], "hamok-server --dir /my data --recover");
-    cr_expect_str_eq(findings.at[0].words[2], "/my data");
+    expect_command(&findings.at[0], "hamok recover");
     expect_command(&findings.at[1], "");
     health_findings_clear(&findings);
 }

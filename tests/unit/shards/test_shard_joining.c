@@ -162,7 +162,7 @@ Test(joining, a_wiped_group_does_not_replace_its_former_shard) {
     AWAIT(poll_with(C, &at_a)[0] != '\0' || claims_of(C)->problem[0] != '\0');
     EXPECT(claims_of(C)->problem,
            "b:1 belongs to a shard that has lost its data: start it from its old directories, or "
-           "send CLUSTER FORGET <shard-id> FORCE VACANT to another shard");
+           "stop its nodes and run hamok shard remove --lost");
     cr_expect(claims_of(C)->is_joining);
 }
 

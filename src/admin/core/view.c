@@ -255,12 +255,13 @@ static void add_announced_nodes(struct view *view, const struct answer *home, st
 }
 
 /* A shard of which no node has answered, as another shard knows it. */
-static void add_silent_shard(struct view *view, const struct answer *home, struct bytes line) {
+static void add_silent_shard(struct view *view, const struct answer *home, struct bytes line,
+                             int64_t unix_seconds) {
     struct shard *shard = add_shard(view, NULL, line);
     shard->serves = text_is(text_part(line, "reachable"), "1");
     struct bytes list = text_part(line, "addresses");
     for (struct address address; answer_next_address(&list, &address);)
-        add_node(view, &address, answer_at(view, home, address), 0);
+        add_node(view, &address, answer_at(view, home, address), unix_seconds);
     if (shard->count == 0) add_announced_nodes(view, home, line);
     for (size_t i = shard->first; i < view->node_count && !shard->serves; i++)
         if (view->nodes[i].answer == NULL && view->nodes[i].failure < FAILURE_REFUSED)
@@ -295,7 +296,7 @@ static void add_shards(struct view *view, const struct answer *home, const enum 
         else
             reporter = sides_shard_reporter(answers_of(view), text_part(lines[i], "id"));
         if (reporter == NULL)
-            add_silent_shard(view, home, lines[i]);
+            add_silent_shard(view, home, lines[i], unix_seconds);
         else if (standings[reporter - view->answers] != STANDING_RIVAL)
             add_group(view, reporter, lines[i], unix_seconds);
     }

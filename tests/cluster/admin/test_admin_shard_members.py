@@ -137,7 +137,8 @@ def test_life_of_a_sharded_setup():
 def test_a_shard_is_down():
     setup = SetUp("--shard", "a.example", "--shard", "b.example,c.example", "--witness", "d.example")
     await_two_shards(setup)
-    with redis.from_url(printed_url(setup, "REDIS_URL"), single_connection_client=True) as old:
+    with redis.from_url(printed_url(setup, "REDIS_URL")) as old:
+        check(old.ping() and "user=app" in succeed(setup, "cli", "-h", "a.example", "CLIENT", "LIST"), "a client")
         succeed(setup, "password", "app")
         for letter in "bcd":
             setup.nodes[f"{letter}.example"].kill()
@@ -150,7 +151,7 @@ def test_a_shard_is_down():
         check("not stored on" in succeed(setup, "add", "a.example"), "the other shard's members can change")
         expect(listed(setup.nodes["a.example"].command[1], "cluster-meet"), list("abc"), "the list stays complete")
         refuse(setup, "will follow only when they catch up", "password", "app", "--finish")
-        check("user=app" not in succeed(setup, "cli", "CLIENT", "LIST"), f"{old} is closed")
+        check("user=app" not in succeed(setup, "cli", "-h", "a.example", "CLIENT", "LIST"), "the client is closed")
     for letter in "bcd":
         setup.nodes[f"{letter}.example"].start()
     setup.await_health("healthy")

@@ -9,7 +9,7 @@ import time
 import goals
 import servers
 import sharding
-from figures import Summary, Void, expect
+from figures import Summary, Void
 from harness import scope, shards
 
 MEGABYTES = 1000
@@ -34,10 +34,13 @@ def write_dump(megabytes):
 
 def await_data(clusters, keys):
     """The clusters are the shards that hold the keys."""
-    for cluster in clusters:
-        cluster.await_ready(TIMEOUT_S)
+    def counts(nodes):
+        try:
+            return sum(node.ask("DBSIZE") for node in nodes) == keys
+        except (OSError, servers.ReplyError):
+            return False
     for nodes in zip(*(cluster.nodes for cluster in clusters)):
-        expect("the number of keys", sum(node.ask("DBSIZE") for node in nodes), keys)
+        clusters[0].await_true(lambda nodes=nodes: counts(nodes), TIMEOUT_S, "a node does not serve all its keys")
 
 
 def import_at_start(cluster, path, keys):

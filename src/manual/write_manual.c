@@ -181,6 +181,9 @@ static bool write_server_page(const char *path) {
              "Turn the stopped node in --dir, the survivor of a lost quorum, into a new cluster of "
              "one node. Acknowledged writes may be lost. It changes nothing unless --confirm names "
              "the last index, which it prints.");
+    put_item("--supersede ID",
+             "With --recover: nodes of the old cluster stop serving when they reach the recovered "
+             "one. ID is the first 16 digits of the old cluster's ID. hamok recover uses it.");
     put_item("--print-secret FILE", "Print the secret in FILE, as requirepass-file would read it.");
     put_item("--print-config FILE [witness]",
              "Check the form of a configuration file, and print it with lower-case names, single "

@@ -3,6 +3,7 @@
 
 #include "base/number.h"
 #include "storages/core/command/command.h"
+#include "storages/core/command/module_table.h"
 #include "storages/core/effects/effects_state.h"
 
 enum { VALKEY_MAJOR_OF_FIELD_EXPIRY = 9, SHOWN_MAX = 128 };
@@ -86,6 +87,15 @@ static bool set_rdb_only(struct replconf *replconf, struct bytes text, struct re
     return true;
 }
 
+static bool set_check(struct replconf *replconf, struct bytes text, struct reply *reply) {
+    struct buffer error = {0};
+    bool is_valid = modules_parse(text, &replconf->checked_modules, &error);
+    buffer_clear(&error);
+    if (!is_valid) reply_error(reply, "ERR REPLCONF hamok-check requires a list of modules");
+    replconf->is_check = replconf->is_rdb_only = true;
+    return is_valid;
+}
+
 static bool set_filter(struct replconf *replconf, struct bytes text, struct reply *reply) {
     if (text.size > 0 && !is_word(text, "functions")) {
         reply_error_format(reply, "ERR Unsupported rdb-filter-only option: %.*s", shown_size(text),
@@ -104,6 +114,7 @@ static bool set_option(struct replconf *replconf, struct bytes name, struct byte
     } options[] = {
         {"listening-port", set_port}, {"ip-address", set_host},   {"capa", add_capability},
         {"version", set_version},     {"rdb-only", set_rdb_only}, {"rdb-filter-only", set_filter},
+        {"hamok-check", set_check},
     };
     for (size_t i = 0; i < COUNT_OF(options); i++)
         if (is_word(name, options[i].name)) return options[i].set(replconf, value, reply);

@@ -29,6 +29,8 @@ struct replconf {                  /* zeroed: nothing was declared */
     uint32_t valkey_major;         /* version, which only Valkey sends; otherwise 0 */
     bool is_rdb_only;
     enum replconf_filter filter;
+    bool is_check;           /* hamok-check: PSYNC only replies whether it would be refused */
+    int64_t checked_modules; /* its value, which replaces replica-modules */
 };
 
 enum replconf_result {

@@ -10,6 +10,7 @@
 #include "src/server/cluster/shard_contact.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/os/durable_file.h"
+#include "src/server/peer/peers.h"
 #include "storages/core/cluster/shard_state.h"
 
 #define CODE "CLUSTERDOWN "
@@ -66,6 +67,38 @@ static bool check_list(struct server *server) {
     return is_complete;
 }
 
+/* --- a cluster that a recovery has superseded ------------------------------------------------- */
+
+static bool shows_successor(const struct server *server, const struct address_probe *probe) {
+    if (!server_guards_peers(server) && !probe->is_near) return false;
+    for (uint32_t i = 0; i < probe->count; i++)
+        if (probe->answers[i].id != 0 && memcmp(probe->answers[i].cluster + IDENTITY_HALF_SIZE,
+                                                server->identity.cluster, IDENTITY_HALF_SIZE) == 0)
+            return true;
+    return false;
+}
+
+/* Returns whether every member has been dialled, and probed if another cluster has answered. The
+ * successor is kept until a restart, so that its own restart lets no old node serve. */
+static bool check_members(struct server *server) {
+    struct conflict *conflict = &server->conflict;
+    bool is_complete = true;
+    struct peer_status link;
+    for (uint32_t id = 1; id <= RAFT_NODES_MAX && conflict->successor.port == 0; id++) {
+        if (server->peers == NULL || id == server->identity.id ||
+            !peers_status(server->peers, id, &link))
+            continue;
+        is_complete &= link.connects + link.connect_errors + link.refusals > 0;
+        if (link.fault != PEER_FAULT_FOREIGN) continue;
+        struct founding_address address = {.port = link.port};
+        snprintf(address.host, sizeof(address.host), "%s", link.host);
+        const struct address_probe *probe = admission_look(server, &address);
+        is_complete &= probe != NULL;
+        if (probe != NULL && shows_successor(server, probe)) conflict->successor = address;
+    }
+    return is_complete;
+}
+
 /* --- a group that knows no other shard -------------------------------------------------------- */
 
 static bool may_replace_shard(const struct server *server) {
@@ -86,9 +119,15 @@ static const struct shard_expectation *find_expectation(const struct server *ser
 
 static void describe(const struct server *server, char error[static CONFLICT_ERROR_SIZE]) {
     const struct founding_address *rival = &server->conflict.rival;
+    const struct founding_address *successor = &server->conflict.successor;
     const struct shard_expectation *expected = find_expectation(server);
     error[0] = '\0';
-    if (rival->port != 0) {
+    if (successor->port != 0) {
+        snprintf(error, CONFLICT_ERROR_SIZE,
+                 CODE "this node's cluster was replaced by a recovery on %s:%u: stop this node, "
+                      "and empty its data directory before any reuse",
+                 successor->host, successor->port);
+    } else if (rival->port != 0) {
         snprintf(error, CONFLICT_ERROR_SIZE,
                  CODE "this node is a cluster of its own, and %s:%u, which its configuration "
                       "lists, belongs to another: keep the data of one, and restart the other "
@@ -116,6 +155,7 @@ bool conflict_tend(struct server *server) {
     if (conflict->began_us == 0) conflict->began_us = now_us;
     conflict->due_us = now_us + check_again_us;
     bool is_complete = check_list(server) && !may_replace_shard(server);
+    is_complete &= check_members(server);
     char error[CONFLICT_ERROR_SIZE];
     describe(server, error);
     if (error[0] == '\0' && is_first && !is_complete &&

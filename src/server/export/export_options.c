@@ -16,6 +16,7 @@ enum option {
     OPTION_FIELDS,
     OPTION_RECOVER,
     OPTION_CONFIRM,
+    OPTION_SUPERSEDE,
     OPTION_COUNT
 };
 static const char *const option_names[OPTION_COUNT] = {
@@ -24,7 +25,7 @@ static const char *const option_names[OPTION_COUNT] = {
     [OPTION_BEFORE] = "--before",   [OPTION_SKIP] = "--skip",
     [OPTION_LIST] = "--list",       [OPTION_RECOVER] = "--recover",
     [OPTION_CONFIRM] = "--confirm", [OPTION_RESTORE_POINT] = "--restore-point",
-    [OPTION_FIELDS] = "--fields",
+    [OPTION_FIELDS] = "--fields",   [OPTION_SUPERSEDE] = "--supersede",
 };
 
 bool export_is_requested(int count, char **arguments) {
@@ -92,10 +93,12 @@ static bool parse_before(const char *text, struct export_options *options) {
     return true;
 }
 
-/* Returns what is wrong with --recover or --confirm, or NULL. */
+/* Returns what is wrong with --recover or its options, or NULL. */
 static const char *parse_recovery(const char *values[OPTION_COUNT],
                                   struct export_options *options) {
     const char *index = values[OPTION_CONFIRM];
+    options->superseded = values[OPTION_SUPERSEDE];
+    if (!options->recovers && options->superseded != NULL) return "--supersede requires --recover";
     if (!options->recovers) return index == NULL ? NULL : "--confirm requires --recover";
     if (options->directory == NULL) return "--recover requires --dir, the data directory of a node";
     if (options->lists || options->file != NULL || values[OPTION_UNTIL] != NULL ||

@@ -17,6 +17,7 @@ struct export_options {
     bool recovers;                /* --recover: likewise */
     bool lists_fields;            /* --fields: the list is for a program */
     uint64_t confirmed_index;     /* of --confirm; UINT64_MAX: not given */
+    const char *superseded;       /* of --supersede, lent; NULL: not given */
     uint64_t until_index;         /* the last entry to apply; UINT64_MAX: no limit */
     uint32_t before_record;       /* also apply the records before this one of the next entry */
     struct export_skip skips[EXPORT_SKIPS_MAX];

@@ -31,6 +31,7 @@ struct recovery {
     struct export_source source;
     struct export_replay replay;
     struct identity identity; /* the new one */
+    bool is_repeated;         /* an earlier run with this --supersede has finished */
     uint64_t snapshot_bytes;
     struct buffer problem;
 };
@@ -54,9 +55,15 @@ PRINTF_LIKE(1, 2) static void warn(const char *format, ...) {
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
+/* Whether --supersede names this half of a cluster ID. */
+static bool is_superseded(const struct recovery *recovery, const char *half) {
+    char text[2 * IDENTITY_HALF_SIZE + 1];
+    identity_print_id(half, IDENTITY_HALF_SIZE, text);
+    return recovery->options.superseded != NULL && strcmp(text, recovery->options.superseded) == 0;
+}
+
 static bool replay_intact_log(struct recovery *recovery) {
     struct export_replay *replay = &recovery->replay;
-    if (!export_source_open_locked(&recovery->source, &recovery->problem)) return false;
     recovery->config.raft.base_hash = identity_base_hash(&recovery->source.identity);
     *replay = (struct export_replay){.source = &recovery->source,
                                      .options = &recovery->options,
@@ -96,7 +103,8 @@ static void describe(const struct recovery *recovery) {
     fflush(stdout);
     warn("acknowledged writes that only the lost nodes had will be lost");
     warn("counters and fencing tokens can go back, and give out the same values again");
-    warn("lost nodes that return together can still form the old cluster: keep them stopped");
+    if (recovery->options.superseded == NULL)
+        warn("lost nodes that return together can still form the old cluster: keep them stopped");
     if (replay->report.error != ERROR_NONE)
         warn("the Raft log is corrupt (%s): the writes after index %" PRIu64 " will be lost",
              replay->report.problem, last.index);
@@ -122,11 +130,15 @@ static bool check_confirmation(struct recovery *recovery) {
 /* --- the new files ---------------------------------------------------------------------------- */
 
 /* The node keeps its address. Like any single node, it corrects that when another one joins. */
-static void create_identity(const struct identity *old, struct identity *identity) {
+static void create_identity(struct recovery *recovery) {
+    const struct identity *old = &recovery->source.identity;
+    struct identity *identity = &recovery->identity;
     const struct identity_member *own = identity_member(old, old->id);
     *identity = (struct identity){.phase = IDENTITY_FOUNDED, .id = 1, .member_count = 1};
     entropy_fill(identity->node, sizeof(identity->node));
     entropy_fill(identity->cluster, sizeof(identity->cluster));
+    if (recovery->options.superseded != NULL)
+        memcpy(identity->cluster + IDENTITY_HALF_SIZE, old->cluster, IDENTITY_HALF_SIZE);
     /* Any value but 0 makes joining nodes fetch a snapshot, instead of starting from no data. */
     identity->initial = identity_base_hash(old) | 1;
     identity->members[0] = own != NULL ? *own : identity_known(old).at[0];
@@ -187,7 +199,7 @@ static bool write_small_files(const struct recovery *recovery, struct buffer *te
 
 static bool write_new_files(struct recovery *recovery) {
     struct identity *identity = &recovery->identity;
-    create_identity(&recovery->source.identity, identity);
+    create_identity(recovery);
     struct snapshot_head head = {.position.hash = identity_base_hash(identity)};
     memcpy(head.cluster, identity->cluster, sizeof(head.cluster));
     identity_founders(identity, &head.members);
@@ -234,11 +246,17 @@ static bool switch_files(const struct recovery *recovery, struct buffer *error) 
     return true;
 }
 
-/* True if the new files are committed, now or by an interrupted run. */
+/* True if the new files are committed, now or by an earlier run. */
 static bool prepare(struct recovery *recovery) {
     if (!export_source_lock(&recovery->source, recovery->options.directory, &recovery->problem))
         return false;
     if (recovery_files_are_pending()) return true;
+    if (!export_source_open_locked(&recovery->source, &recovery->problem)) return false;
+    const char *cluster = recovery->source.identity.cluster;
+    recovery->is_repeated = is_superseded(recovery, cluster + IDENTITY_HALF_SIZE);
+    if (recovery->is_repeated) return true;
+    if (recovery->options.superseded != NULL && !is_superseded(recovery, cluster))
+        return fail(recovery, "it does not belong to the cluster that --supersede names");
     if (!replay_intact_log(recovery)) return false;
     replay_return_loans(recovery->replay.replay);
     describe(recovery);
@@ -252,7 +270,8 @@ bool recover_directory(const struct export_options *options, const struct replic
     if (!is_prepared)
         buffer_append_format(error, "%s is unchanged: %.*s", options->directory,
                              (int)recovery.problem.size, recovery.problem.data);
-    bool is_done = is_prepared && switch_files(&recovery, error);
+    if (recovery.is_repeated) printf("%s is recovered already\n", options->directory);
+    bool is_done = is_prepared && (recovery.is_repeated || switch_files(&recovery, error));
     export_replay_clear(&recovery.replay);
     export_source_close(&recovery.source);
     buffer_clear(&recovery.problem);

@@ -1103,6 +1103,14 @@ DEFINE_NUMBER(raft_voter_count, __builtin_popcount(members_voters(facts->members
 DEFINE_NUMBER(raft_witness_count, __builtin_popcount(members_all(facts->members) &
                                                      replica_witnesses(facts->server->replica)))
 DEFINE_NUMBER(raft_current_index, facts->raft == NULL ? 0 : raft_last_index(facts->raft))
+DEFINE_NUMBER(raft_last_term,
+              facts->raft == NULL ? 0 : raft_term_at(facts->raft, raft_last_index(facts->raft)))
+DEFINE_NUMBER(raft_last_time,
+              facts->raft == NULL || replica_is_witness(facts->server->replica)
+                  ? 0
+                  : (int64_t)raft_last_stamp_ms(facts->raft) +
+                        storages_offset_ms(replica_storages(facts->server->replica)))
+DEFINE_NUMBER(raft_recovered, facts->server->conflict.is_recovered)
 DEFINE_NUMBER(raft_commit, facts->raft == NULL ? 0 : raft_commit_index(facts->raft))
 DEFINE_NUMBER(raft_serves, status_is_serving(facts->server))
 DEFINE_NUMBER(raft_participates, status_participates(facts->server))
@@ -1341,6 +1349,9 @@ static const struct info_field raft_fields[] = {
     LINES(print_catch_ups),
     NUMBER("raft_paced_successor", paced_successor),
     NUMBER("raft_current_index", raft_current_index),
+    NUMBER("raft_last_entry_term", raft_last_term),
+    NUMBER("raft_last_entry_unix_ms", raft_last_time),
+    NUMBER("raft_recovered", raft_recovered),
     NUMBER("raft_durable_index", raft_persisted),
     NUMBER("raft_commit_index", raft_commit),
     NUMBER("raft_last_applied_index", applied_index),

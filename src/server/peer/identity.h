@@ -90,5 +90,8 @@ enum error identity_store(const struct identity *identity) MUST_USE;
 /* 32 or 40 hexadecimal digits and so on: `size` bytes as text, with a terminating zero. */
 void identity_print_id(const char *id, size_t size, char *text);
 
+/* After --recover --supersede, the new cluster's ID ends with the first half of the old one's. */
+enum { IDENTITY_HALF_SIZE = IDENTITY_ID_SIZE / 2 };
+
 /* Bytes from the system's generator; the only place that asks it. */
 void entropy_fill(void *bytes, size_t size);

@@ -42,7 +42,8 @@ static struct storages *storages_of(const struct psync_link *link) {
 /* repl-check-features is about the replica's version, and implies no module. */
 static unsigned supported_needs(const struct psync_link *link) {
     const struct config *config = &server_of(link)->config;
-    unsigned listed = (unsigned)CONFIG_NUMBER(config, REPLICA_MODULES);
+    unsigned listed = (unsigned)(link->replconf.is_check ? link->replconf.checked_modules
+                                                         : CONFIG_NUMBER(config, REPLICA_MODULES));
     if (link->replconf.valkey_major != 0) listed &= ~(unsigned)MODULE_VECTOR_SETS;
     unsigned needs = replconf_supported_needs(&link->replconf) | effects_needs_of_modules(listed);
     if (!CONFIG_IS_ON(config, REPL_CHECK_FEATURES)) needs |= (1U << EFFECTS_NEED_JSON) - 1;
@@ -356,6 +357,11 @@ static void request_snapshot(struct psync_link *link) {
     if (refuse_unsupported(link, resync_unsupported_file(version, supported_needs(link)))) return;
     if (refuse_libraries(link)) return;
     if (refuse_modules(link, effects_needs_of_modules(modules_in_use(storages_of(link))))) return;
+    if (link->replconf.is_check) {
+        buffer_append_bytes(&link->queued, BYTES("+OK\r\n"));
+        begin_ending(link);
+        return;
+    }
     link->checked_offset = storages_effects_state(storages_of(link))->offset;
     link->had_vector_sets = (modules_in_use(storages_of(link)) & MODULE_VECTOR_SETS) != 0;
     if (refuse_links(link)) return;

@@ -126,9 +126,10 @@ enum { CONFLICT_ERROR_SIZE = 1024 };
 /* cluster/conflict.h */
 struct conflict {
     enum conflict_phase phase;
-    bool is_recovered;             /* --recover has made this node's cluster */
-    uint64_t began_us, due_us;     /* of the first check, and of the next one */
-    struct founding_address rival; /* a listed node of another cluster; port 0: none */
+    bool is_recovered;                 /* --recover has made this node's cluster */
+    uint64_t began_us, due_us;         /* of the first check, and of the next one */
+    struct founding_address rival;     /* a listed node of another cluster; port 0: none */
+    struct founding_address successor; /* a member's address with a recovery of this cluster */
     char error[CONFLICT_ERROR_SIZE];
 };
 

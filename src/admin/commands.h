@@ -17,12 +17,16 @@
     X(rebalance) \
     X(shard_add) \
     X(shard_remove) \
+    X(leader) \
+    X(recover) \
+    X(recover_here) \
     X(set) \
     X(password) \
     X(rotate_secret) \
     X(follow) \
     X(cut_over) \
     X(compare) \
+    X(go_back) \
     X(help)
 /* clang-format on */
 

@@ -5,6 +5,9 @@
 
 #include "src/admin/core/view.h"
 
+/* Where a folder's hamok.conf is on its machine. */
+#define PACKAGE_CONFIG "/etc/hamok/hamok.conf"
+
 /* Fills `machines` with the addresses of the first folders' nodes, and returns their number. */
 size_t setup_list_machines(const char *setup, struct address machines[static URL_HOSTS_MAX]);
 /* The text of the machine's hamok.conf. Empty if it has no folder. */

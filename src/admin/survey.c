@@ -145,9 +145,10 @@ static unsigned further_steps(const struct answer *answer) {
 static void record_start(struct answer *answer, struct bytes reply) {
     answer->failure = FAILURE_STARTING;
     answer->awaits_bootstrap = text_skip(&reply, "LOADING bootstrapping");
+    answer->awaits_admission = text_skip(&reply, "LOADING joining");
     snprintf(answer->error, sizeof(answer->error), "%s",
              answer->awaits_bootstrap ? "it waits for the bootstrap"
-             : text_skip(&reply, "LOADING joining")
+             : answer->awaits_admission
                  ? "it has no data, and waits to be admitted"
                  : "it runs, but checks no login until it has its data and a leader");
 }

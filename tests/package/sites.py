@@ -104,7 +104,7 @@ class Site:
 
     def with_ssh(self, machine, command):
         """Like arguments(). A part of the pipeline that begins with ssh runs on that machine."""
-        if not command.startswith("ssh "):
+        if not any(part.startswith("ssh ") for part in command.split(" | ")):
             return self.arguments(machine, command)
         parts = []
         for part in command.split(" | "):

@@ -11,6 +11,7 @@ import pytest
 from harness.checks import check, expect
 from harness.examples import Section, check_recovery, check_step, run_in_terminal
 from harness.waits import await_fact
+from package import rescue
 from package.machines import CONF, System, library_packages
 from package.sites import Site
 
@@ -136,10 +137,10 @@ def recover_lost_quorum(site):
     site.expect("a", "hamok cli -h a.example RAFT BARRIER", "(integer) 5312")
     lose(site, "bc")
     site.follow(BACKUP, "Export a stopped node's data")
-    stop, inspect, confirm, *rest = Section(RECOVERY, "Recover from one survivor").steps()
-    site.run([stop])
-    check_recovery(inspect, confirm, lambda command: site.execute(site.machines["a"], command))
-    site.run(rest)
+    rescue.recover(site)
+    site.expect("a", "cd hamok-setup; echo *.example removed_machines/*",
+                "a.example removed_machines/b.example.1 removed_machines/c.example.1")
+    add(site, "b")
     expect_data(site, "b")
 
 
@@ -260,6 +261,12 @@ def test_first_start(prepared):
     site.expect("a", "redis-cli SET greeting hello", "OK")
     site.follow("docs/reference/backups.md", "SAVE and `redis-cli --rdb`")
     site.expect("a", "hamok-server --check-dump /backup/dump.rdb | grep ^keys", "keys: 1")
+    site.expect("a", FILL.replace("hamok cli", "redis-cli"), "(nil)")
+    stop, inspect, confirm, start = Section(BY_HAND, "Recover from a lost quorum").steps()
+    site.run([stop])
+    check_recovery(inspect, confirm, lambda command: site.execute(site.machines["a"], command))
+    site.run([start])
+    site.expect("a", "redis-cli DBSIZE", "(integer) 20000")
 
 
 def test_by_hand(prepared):

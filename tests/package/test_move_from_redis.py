@@ -10,6 +10,7 @@ from harness import scope
 from harness.checks import check, expect
 from harness.examples import Section, Step
 from harness.waits import await_fact, wait_until
+from package import rescue
 from package.sites import ENVIRONMENT, Site
 
 pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, pytest.mark.isolated("installed")]
@@ -126,8 +127,8 @@ def import_dump(site):
 
 def go_back(site):
     site.follow(BACK, "Move a backup")
-    site.follow(BACK, "Attach the new server as a replica")
-    site.follow(BACK, "Switch roles")
+    site.expect("r", f"{REDIS} CONFIG SET appendonly yes", "OK")
+    rescue.go_back(site)
     site.expect("r", f"{REDIS} INCR visits", "(integer) 2")
     site.expect("a", "hamok cli INCR visits", "(error) READONLY You can't write against a read only replica.")
     site.expect("r", "! grep -E '^(replicaof|min-replicas-to-write [1-9])' /etc/redis/redis-server.conf", "")
@@ -139,7 +140,8 @@ def use_cluster_mode(site, program):
     site.follow(CLIENTS, "Redis Cluster clients")
     program = program.replace("redis.Redis.", "redis.RedisCluster.")
     expect_program(site, program, "4")
-    site.expect("a", "hamok cli RAFT TRANSFER 1; hamok cli -h b.example CLUSTER FAILOVER", "OK\nOK")
+    site.expect("a", "hamok leader a.example; hamok cli -h b.example CLUSTER FAILOVER",
+                "a.example is the leader\nOK")
     expect_program(site, program, "5")
     site.expect("a", "hamok cli --cluster check b.example:6379 | grep -o '.OK. All.*\\.'",
                 "[OK] All nodes agree about slots configuration.\n[OK] All 16384 slots covered.")

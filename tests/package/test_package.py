@@ -78,7 +78,8 @@ def test_hamok(prepared):
         page = file.read().replace("\\-", "-")
     expect(re.findall(r"^\.SS (.*)", page, re.M), re.findall(r"\n\n(hamok .*)", text), "a heading for each command")
     check("\n.nf\nssh root@" in page, "the example stays on its own line")
-    for line, completions in (("re", "restore remove rebalance"), ("--setup x cut", "cut-over"), ("help ro", "rotate-secret"),
+    for line, completions in (("re", "restore remove rebalance recover"), ("--setup x cut", "cut-over"),
+                              ("help ro", "rotate-secret"),
                               ("add x --w", "--witness"), ("status --w", "--wait"), ("status --wi", ""),
                               ("--setup re", ""), ("backup re", "")):
         script = (f"source usr/share/bash-completion/completions/hamok; COMP_WORDS=(hamok {line}); "

@@ -25,7 +25,7 @@ struct answer {
     bool has_tls;
     bool is_seed; /* the target names it */
     enum failure failure;
-    bool awaits_bootstrap; /* with FAILURE_STARTING */
+    bool awaits_bootstrap, awaits_admission; /* with FAILURE_STARTING */
     char error[ERROR_TEXT_SIZE];
     struct buffer info;
     struct buffer status;        /* RAFT STATUS */

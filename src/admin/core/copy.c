@@ -7,8 +7,7 @@ static int64_t number(struct bytes info, const char *name) {
     return text_number(text_field(info, name));
 }
 
-/* 7.0.15 is 70015. */
-static int64_t version(struct bytes theirs) {
+int64_t copy_version(struct bytes theirs) {
     struct bytes rest = text_field(theirs, "redis_version"), part;
     int64_t result = 0;
     for (int i = 0; i < 3; i++)
@@ -23,7 +22,7 @@ struct obstacle copy_source_obstacle(struct bytes theirs) {
             "is a Hamok node", "name a Redis. Between Hamok clusters, use REPLICAOF and FAILOVER"};
     if (number(theirs, "cluster_enabled") == 1)
         return (struct obstacle){"belongs to a Redis Cluster", "use hamok-move-in"};
-    if (version(theirs) < 60200)
+    if (copy_version(theirs) < 60200)
         return (struct obstacle){"is older than Redis 6.2",
                                  "upgrade it, or load its dump with hamok restore"};
     if (failover.size > 0 && !text_is(failover, "no-failover"))
@@ -35,7 +34,7 @@ struct obstacle copy_source_obstacle(struct bytes theirs) {
 }
 
 bool copy_source_has_fence(struct bytes theirs) {
-    return version(theirs) >= 60207;
+    return copy_version(theirs) >= 60207;
 }
 
 bool copy_find_master(struct bytes theirs, const char *name, struct address *address) {

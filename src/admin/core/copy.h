@@ -9,6 +9,8 @@ struct obstacle {
     const char *cause, *next;
 };
 
+/* 7.0.15 is 70015. */
+int64_t copy_version(struct bytes theirs);
 struct obstacle copy_source_obstacle(struct bytes theirs);
 /* Whether min-replicas-to-write also stops the writes of scripts. */
 bool copy_source_has_fence(struct bytes theirs);

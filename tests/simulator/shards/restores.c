@@ -144,7 +144,7 @@ static void write_part(const struct restorer *restorer, uint8_t shard, struct bu
                    LOAD_STEP, (long long)restorer->load);
     restore_file_add_library(part, text);
     for (uint32_t key = 0; key < RESTORE_KEYS; key++) {
-        (void)snprintf(text, sizeof(text), "%lld", (long long)(restorer->load * LOAD_STEP));
+        (void)snprintf(text, sizeof(text), "%lld", (long long)restorer->load * LOAD_STEP);
         if (owns(restorer, shard, key))
             restore_file_add(part, restore_key(key).data, bytes_of_text(text));
     }

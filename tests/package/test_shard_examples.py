@@ -64,7 +64,8 @@ def test_grow_to_shards(prepared):
     site.expect("a", "hamok cli -h a.example BRPOP jobs:high jobs:low 0", "...")
     site.run(repeat)
     site.follow(GROW, "Move the keys at once")
-    site.expect("a", "hamok cli -h a.example CONFIG RESETSTAT", "OK")
+    for name in "abc":
+        site.expect("a", f"hamok cli -h {name}.example CONFIG RESETSTAT", "OK")
     add_shard(site, GROW, "Add shards", "def")
     site.expect("a", "hamok cli -h e.example -n 1 BRPOP jobs:high jobs:low 0", '1) "jobs:low"\n2) "second"')
     site.follow(GROW, "Go back to one group")

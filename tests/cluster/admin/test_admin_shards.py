@@ -144,16 +144,18 @@ def test_running_group():
     second.do("CONFIG", "SET", "requirepass", "other")
     refuse(admin, "cannot be asked", *words)
     do(second, "CONFIG", "SET", "requirepass", "word", password="other")
-    for fault, make, undo in (("has keys", "SET k v", "DEL k"),
-                              ("has a search index", "FT.CREATE i SCHEMA t TEXT", "FT.DROPINDEX i"),
-                              ("has a change feed", "RAFT FEED CREATE feed MATCH none MAXLEN 9", "RAFT FEED DROP feed"),
-                              ("follows a Redis", f"REPLICAOF 127.0.0.1 {nodes.free_port([])}", "REPLICAOF NO ONE FORCE")):
+    for fault, make, undo in (
+            ("has keys", "SET k v", "DEL k"),
+            ("has a search index", "FT.CREATE i SCHEMA t TEXT", "FT.DROPINDEX i"),
+            ("has a change feed", "RAFT FEED CREATE feed MATCH none MAXLEN 9", "RAFT FEED DROP feed"),
+            ("follows a Redis", f"REPLICAOF 127.0.0.1 {nodes.free_port([])}", "REPLICAOF NO ONE FORCE")):
         expect(do(second, *make.split()), "+OK", make)
         refuse(admin, fault, *words)
         check(not shards.is_error(do(second, *undo.split())), undo)
     expect(first.config.read_text(), text, "the cluster's file")
     succeed(admin, *words)
-    expect([do(node, "CONFIG", "GET", "cluster-meet")[1] for node in (first, second)], [name(first, second)] * 2, "meet")
+    expect([do(node, "CONFIG", "GET", "cluster-meet")[1] for node in (first, second)], [name(first, second)] * 2,
+           "cluster-meet")
     check("cluster_slots_owned:0" in do(second, "INFO", "cluster"), "no slot has moved")
     check(do(second, "GET", "k").startswith("-MOVED"), "cluster clients keep their port")
 
@@ -293,3 +295,31 @@ def test_interruptions():
                     break
         expect(replies, [count // 2 + 1 for count in range(len(replies))], "the client's replies")
         wait_until(lambda: "cluster_shards:1" in first[0].do("INFO", "cluster"), "one shard is left")
+
+
+@pytest.mark.long
+def test_addition_while_a_shard_is_lost():
+    with sharded([1, 1]) as (lost, kept):
+        admin = Admin.of(kept)
+        lost[0].do("SET", LOW, 1)
+        backup = back_up(admin)
+        lose(lost)
+        third = prepared_node(admin)
+        with adding(admin, name(third), "--no-rebalance"):
+            third.start()
+        succeed(admin, "shard", "remove", name(*lost), "--lost", "--from", backup, "--yes")
+        with shards.Client(kept) as client:
+            expect(client.do("GET", LOW), "1", "the lost key")
+
+
+@pytest.mark.long
+def test_shard_lost_during_a_restore():
+    with sharded([1, 1]) as (kept, lost):
+        admin = Admin.of(kept)
+        expect([kept[0].do("SET", LOW, 1), lost[0].do("SET", HIGH, 1)], ["+OK"] * 2, "the keys")
+        backup = back_up(admin)
+        check(admin.run_killed(("DATA", 2), "restore", backup, "--yes"), "it is killed")
+        lose(lost)
+        succeed(admin, "shard", "remove", name(*lost), "--lost", "--yes")
+        succeed(admin, "restore", backup, "--yes")
+        expect([kept[0].do("GET", key) for key in (LOW, HIGH)], ["1", "1"], "the restored keys")

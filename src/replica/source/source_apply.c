@@ -219,10 +219,9 @@ static void apply_step(struct replica *replica, const struct entry_header *heade
         live_restore_finish(storages);
         break;
     case SOURCE_RESTORE_ABORT:
-        if (INJECTED(replica->config.planted_source,
-                     storages_restore_state(storages)->phase == RESTORE_LOADED
-                         ? SOURCE_PLANTED_SERVE_LOADED
-                         : SOURCE_PLANTED_HOLD_ENDS))
+        if (storages_restore_state(storages)->phase == RESTORE_LOADED
+                ? INJECTED(replica->config.planted_source, SOURCE_PLANTED_SERVE_LOADED)
+                : INJECTED(replica->config.planted_source, SOURCE_PLANTED_HOLD_ENDS))
             live_restore_resume(storages, entry->generation);
         live_restore_abort(storages, entry->generation, (enum restore_result)entry->detail,
                            entry->data);

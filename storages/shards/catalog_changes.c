@@ -11,7 +11,6 @@
 #include "storages/shards/catalog_content.h"
 #include "storages/shards/catalog_copies.h"
 #include "storages/shards/catalog_repeats.h"
-#include "storages/shards/shard_commands.h"
 
 enum { BIRTHS_BYTES_MAX = 32 << 10 }; /* Changing it needs a feature level. */
 
@@ -108,7 +107,7 @@ static bool is_permitted(const struct command_call *call, struct bytes user) {
 
 /* A home ignores a request with words that its level lacks, which would hold up all later ones. */
 static bool needs_higher_level(const struct command_call *call, uint32_t level) {
-    return call->command->id == COMMAND_ID_RAFT_SHARDS && level < LEVEL_OF_GOAL_OPTIONS &&
+    return strcmp(call->command->name, "raft|shards") == 0 && level < LEVEL_OF_GOAL_OPTIONS &&
            balance_command_level(call->args, call->count) >= LEVEL_OF_GOAL_OPTIONS;
 }
 

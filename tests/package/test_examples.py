@@ -137,6 +137,8 @@ def recover_lost_quorum(site):
     site.expect("a", "hamok cli -h a.example RAFT BARRIER", "(integer) 5312")
     lose(site, "bc")
     site.follow(BACKUP, "Export a stopped node's data")
+    site.machines["a"].start()
+    site.expect("a", "hamok cli -h a.example INFO raft | grep raft_state:", "raft_state:up")
     rescue.recover(site)
     site.expect("a", "cd hamok-setup; echo *.example removed_machines/*",
                 "a.example removed_machines/b.example.1 removed_machines/c.example.1")

@@ -10,8 +10,9 @@ from harness.waits import await_fact
 
 
 def in_first_terminal(site, step):
-    """Runs the step, and keeps its output so far in the file /session/screen of machine a."""
-    command = f"set -o pipefail; {step.command} | tee screen"
+    """Runs the step, and keeps its output so far in the file /session/screen of machine a. The terminal gets it only
+    at the end, because a line that arrived after the question would hide it."""
+    command = f"trap 'cat screen' EXIT; {step.command} >screen"
     check_step(step, lambda _: site.execute(site.machines["a"], command, agrees=True))
 
 

@@ -8,7 +8,7 @@
 
 #define FILES "/etc/redis/hamok"
 
-enum { COPY_MS = 600 * 1000 };
+enum { COPY_MS = 600 * 1000, POLL_US = 500 * 1000 };
 enum { USER, PASSWORD, HOST, PORT, TLS, CERTIFICATE, KEY, CA, SETTING_COUNT };
 
 static const struct {
@@ -92,7 +92,7 @@ void replica_check_tls(struct move *move, bool is_dry) {
         "--one-top=hamok",
         shell_word(directory), host);
     progress("Waiting until Redis can read the files in " FILES);
-    for (int64_t deadline_ms = connection_now_ms() + COPY_MS; !has_files(redis); sleep(1))
+    for (int64_t deadline_ms = connection_now_ms() + COPY_MS; !has_files(redis); usleep(POLL_US))
         if (!request_pause(deadline_ms))
             fail("copy the files, and repeat the command", "%s", redis->error);
 }

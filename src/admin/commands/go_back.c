@@ -218,12 +218,12 @@ static void open_replicas(struct bytes info) {
     }
 }
 
-/* CONFIG STORE also removes the directives that need cluster mode. */
+/* Without `replicaof`, a node that last started with that line would take its removal for an edit,
+ * and end the following. CONFIG STORE also removes the directives that need cluster mode. */
 static void store_settings(void) {
     for (struct remote *node = move->nodes; node < move->nodes + move->node_count; node++) {
         if (!remote_refresh(node) || text_field(node->info, "config_file").size == 0) continue;
-        const char *replicaof = move->view.nodes[0].is_memory_only ? "replicaof" : NULL;
-        if (remote_call(node, WORDS("CONFIG", "STORE", "cluster-enabled", replicaof)) == NULL)
+        if (remote_call(node, WORDS("CONFIG", "STORE", "cluster-enabled", "replicaof")) == NULL)
             progress("Note: %s has not stored its settings: %s", remote_name(node), node->error);
     }
     for (const char *const *name = WORDS("cluster-meet", "cluster-slots", "cluster-enabled");
@@ -249,6 +249,7 @@ static void finish(void) {
         fail(formatted("switch back with: %s", move_command(WORDS("cut-over"))),
              "%s has failed to run commands of the cluster, and refuses writes",
              remote_name(redis));
+    store_settings();
     if (minimum < 0 || !replica_reset(move) || observe() != BACK_FINISH)
         fail("repeat the command", "%s has changed, and may refuse writes", remote_name(redis));
     if (minimum >= FENCE) open_redis(redis->connection, minimum);
@@ -256,7 +257,6 @@ static void finish(void) {
     ask_cluster(WORDS("ACL", "DELUSER", BACK_USER));
     release_feeder();
     open_replicas(first_info);
-    store_settings();
     await_save();
     progress("Point your applications at Redis, and Sentinel clients at Redis's own Sentinels. The "
              "cluster follows it until you stop the nodes. To switch back, run: %s",

@@ -158,7 +158,8 @@ def test_killed(victim, requests):
             server.kill()
             server.start()
             await_fact(lambda: b"loading:0" in node.ask("INFO persistence") and redis.accepts(), "it has restarted")
-        run(admin, 0, "is the master", *go_back(redis, "--yes"))
+        output = run(admin, 0, "is the master", *go_back(redis, "--yes"))
+        check(not (was_open and "Copying" in output), f"request {request} replaced an open Redis: {output}")
         check_finished(redis, node)
     writer.check(redis)
 
@@ -175,3 +176,15 @@ def test_restart_as_the_master():
     await_fact(lambda: b"source_state:stopped" in node.ask("INFO replication"), "the cluster notices the restart")
     run(admin, 1, "each side may have writes", *go_back(redis, "--yes"))
     expect([ask(redis, "GET", "own"), node.do("ACL", "USERS")], ["1", ["default"]], "Redis's write, and the users")
+
+
+def test_restart_after_an_earlier_replicaof_line():
+    (node, admin), redis = start_node(), start_redis()
+    run(admin, 0, "has all data", "follow", url(redis))
+    node.do("CONFIG", "STORE", "replicaof")
+    moves.restart(node)
+    run(admin, 0, "The cluster accepts writes", "cut-over")
+    run(admin, 0, "is the master", *go_back(redis, "--yes"))
+    moves.restart(node)
+    expect(Connection(node).info("source_state"), "streaming", "the cluster still follows")
+    check_finished(redis, node)

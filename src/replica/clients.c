@@ -65,6 +65,7 @@ void replica_client_departs(struct replica *replica, struct session *session,
                             enum session_departure departure) {
     if (departure <= session->departure) return;
     session->departure = (uint8_t)departure;
+    if (session->queue.writes > 0) proposer_forget_orphans(&replica->proposer);
     if (session->queue.count > 0 || session->paused)
         session->has_left_wait |=
             replica->known_leader == 0 || replica->elected_us > session->last_active_us;
@@ -76,6 +77,7 @@ void replica_client_departs(struct replica *replica, struct session *session,
 void replica_client_close(struct replica *replica, struct session *session) {
     CHECK(!session->closed);
     session_cancel_unsealed(replica, session);
+    if (session->queue.writes > 0) proposer_forget_orphans(&replica->proposer);
     if (!session->is_departure_ordered && session->is_standalone)
         (void)replica->callbacks->gateway->depart(replica, session, true);
     if (!session->is_departure_ordered || !session->is_parked) session_note_gone(replica, session);

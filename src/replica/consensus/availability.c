@@ -58,17 +58,20 @@ bool replica_leader_is_below_floor(const struct replica *replica) {
 const char *replica_unavailable_error(const struct replica *replica) {
     if (replica_files_are_deleted(replica))
         return "CLUSTERDOWN this node's data files were deleted: not executed";
-    if (replica_lacks_space(replica)) return "CLUSTERDOWN this node's disk is full: not executed";
+    if (replica_lacks_space(replica))
+        return "CLUSTERDOWN this node's disk is full: this attempt was not executed";
     if (replica_outage(replica) == OUTAGE_OWN_DISK)
-        return "CLUSTERDOWN this node's disk is stalled: not executed";
+        return "CLUSTERDOWN this node's disk is stalled: this attempt was not executed";
     if (replica_outage(replica) == OUTAGE_DISKS)
-        return "CLUSTERDOWN no majority of the nodes has a working disk: not executed";
+        return "CLUSTERDOWN no majority of the nodes has a working disk: this attempt was not "
+               "executed";
     if (replica_leader_is_below_floor(replica))
         return "CLUSTERDOWN not executed, because " BELOW_FLOOR_REASON;
     if (is_isolated_since_start(replica))
-        return "CLUSTERDOWN no leader is known to this node: not executed; no other member has "
+        return "CLUSTERDOWN no leader is known to this node: this attempt was not executed; no "
+               "other member has "
                "contacted it since its start: start the others and check the network, or, to make "
                "a separate server from a copy of a data directory, stop this node and run "
                "hamok-server --dir DIR --recover";
-    return "CLUSTERDOWN no leader is known to this node: not executed";
+    return "CLUSTERDOWN no leader is known to this node: this attempt was not executed";
 }

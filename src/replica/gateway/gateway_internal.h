@@ -28,7 +28,8 @@ enum {
     PLACE_LOCAL,                  /* this node's ordinary path */
 };
 
-#define GATEWAY_UNREACHABLE "CLUSTERDOWN the shard of this key does not answer: not executed"
+#define GATEWAY_UNREACHABLE                                                                        \
+    "CLUSTERDOWN the shard of this key does not answer: this attempt was not executed"
 #define GATEWAY_NO_ROOM                                                                            \
     "OOM command not executed, because its reply would exceed the free memory of this node or of " \
     "the shard of its key."

@@ -22,9 +22,42 @@ static void keep_farewells(struct replica *replica, const struct batch *batch) {
     }
 }
 
+static void tell_unknown(struct replica *replica, struct session *session, const char *text) {
+    /* With nothing pending it was told already. One that ends after its output is told as well:
+     * its later writes would be answered in the place of this one. */
+    if (session->closed || session->queue.count == 0) return;
+    session_cancel_unsealed(replica, session);
+    session_clear_pending(replica, session);
+    struct reply reply = {.out = &session->output,
+                          .protocol = session->protocol,
+                          .error_counts = &replica->error_counts};
+    reply_error(&reply, text);
+    session_end(session, SESSION_ENDS_AFTER_OUTPUT);
+    replica->statistics.unknown_replies++;
+    session_mark_dirty(replica, session);
+}
+
+/* The first copy may still run, so "not executed" would mislead the application. */
+static void tell_resenders(struct replica *replica, struct batch *open) {
+    struct session_list resenders = {0};
+    struct bytes rest = batch_body(open);
+    struct command_record record;
+    struct session *session = NULL;
+    for (uint32_t i = 0; !open->lacks_groups && command_record_take(&rest, &record); i++) {
+        if ((record.flags & RECORD_IN_GROUP) == 0) session = open->slots[i].session;
+        if (session != NULL &&
+            proposer_has_orphan_record(&replica->proposer, replica->config.registry, &record))
+            session_list_add(&resenders, session);
+    }
+    for (uint32_t i = 0; i < resenders.count; i++)
+        tell_unknown(replica, resenders.at[i], UNKNOWN_RESENT);
+    session_list_clear(&resenders);
+}
+
 void replica_fail_unsealed(struct replica *replica) {
     replica_release_postponed(replica); /* Their replies are refused along with the others. */
     if (replica->proposer.open == NULL) return;
+    tell_resenders(replica, replica->proposer.open);
     enum pending_kind reason =
         replica->proposer.has_dropped ? PENDING_GIVEN_UP : PENDING_CLUSTERDOWN;
     if (replica_obstacle(replica) == OBSTACLE_NO_ROOM) reason = PENDING_NO_ROOM;
@@ -122,21 +155,6 @@ void replica_origin_closed(struct replica *replica, uint64_t last) {
     "have "                                                                                        \
     "been executed"
 
-static void tell_unknown(struct replica *replica, struct session *session, const char *text) {
-    /* With nothing pending it was told already. One that ends after its output is told as well:
-     * its later writes would be answered in the place of this one. */
-    if (session->closed || session->queue.count == 0) return;
-    session_cancel_unsealed(replica, session);
-    session_clear_pending(replica, session);
-    struct reply reply = {.out = &session->output,
-                          .protocol = session->protocol,
-                          .error_counts = &replica->error_counts};
-    reply_error(&reply, text);
-    session_end(session, SESSION_ENDS_AFTER_OUTPUT);
-    replica->statistics.unknown_replies++;
-    session_mark_dirty(replica, session);
-}
-
 /* The outcome cannot be learnt within the bound: "unknown" carries no code that a client retries by
  * itself, and the connection ends. The batches stay in the window. */
 void replica_fail_sealed(struct replica *replica, uint64_t wait_us) {
@@ -144,6 +162,7 @@ void replica_fail_sealed(struct replica *replica, uint64_t wait_us) {
         if (!replica_has_waited(replica, batch->sealed_us, wait_us)) return;
         if (batch->unknown) continue;
         batch->unknown = true;
+        proposer_forget_orphans(&replica->proposer);
         for (uint32_t i = 0; i < batch->count; i++) {
             struct session *session = batch->slots[i].session;
             if (session == NULL) continue;

@@ -169,9 +169,9 @@ static bool run_local(struct replica *replica, struct session *session,
 static const char *why_not_executed(const struct replica *replica, enum pending_kind kind) {
     if (kind == PENDING_NO_ROOM) return replica_no_room_text(replica);
     if (replica->is_removed) return replica_removed_text;
-    return kind == PENDING_GIVEN_UP
-               ? "CLUSTERDOWN the cluster did not take this write in time: not executed"
-               : replica_unavailable_error(replica);
+    return kind == PENDING_GIVEN_UP ? "CLUSTERDOWN the cluster did not take this write in time: "
+                                      "this attempt was not executed"
+                                    : replica_unavailable_error(replica);
 }
 
 /* Writes a stored reply, or the error of a command that was not executed. */

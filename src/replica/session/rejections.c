@@ -45,21 +45,28 @@ void reject_unresolved(struct replica *replica, struct session *session,
     session->multi_failed = session->in_multi;
 }
 
+static bool is_temporary(struct verdict refusal) {
+    return refusal.reason == REASON_UNAVAILABLE || refusal.reason == REASON_STARTUP ||
+           refusal.reason == REASON_PROVISIONAL_LOGIN;
+}
+
 /* Client libraries renew subscriptions in the background, and some ignore an error there. They try
  * again, perhaps on another node, only when the connection ends. */
 static bool ends_subscriber(const struct command *command, struct verdict refusal) {
-    bool is_temporary = refusal.reason == REASON_UNAVAILABLE || refusal.reason == REASON_STARTUP ||
-                        refusal.reason == REASON_PROVISIONAL_LOGIN;
-    return is_temporary && command_begins_subscription(command);
+    return is_temporary(refusal) && command_begins_subscription(command);
 }
 
 void reject_refused(struct replica *replica, struct session *session, const struct request *request,
                     struct verdict refusal) {
+    bool is_resent = is_temporary(refusal) && !request->silent &&
+                     proposer_has_orphan(&replica->proposer, replica->config.registry, request);
+    if (is_resent) refusal.text = UNKNOWN_RESENT;
+    replica->statistics.unknown_replies += is_resent;
     replica_observe_refusal(replica, session, request->command);
     struct immediate immediate = immediate_begin(replica, session, request->silent);
     multi_refuse(replica, session, request->command, refusal, &immediate.reply);
     immediate_end(replica, session, &immediate);
-    bool ends = ends_subscriber(request->command, refusal) && !session->in_multi;
+    bool ends = is_resent || (ends_subscriber(request->command, refusal) && !session->in_multi);
     if (ends && session->ending == SESSION_STAYS) {
         session_end(session, SESSION_ENDS_AFTER_OUTPUT);
         session_mark_dirty(replica, session);

@@ -621,6 +621,9 @@ bool session_may_read(const struct replica *replica, const struct session *sessi
 bool session_is_over_limit(const struct replica *replica, const struct session *session);
 
 /* --- outcome.c -------------------------------------------------------------------------------- */
+#define UNKNOWN_RESENT                                                                             \
+    "UNKNOWN this attempt was not executed, but the same write of a closed connection may still "  \
+    "be"
 /* Certainly not executed: the open batch was never sent. */
 void replica_fail_unsealed(struct replica *replica);
 /* From now on an empty batch is sent in place of each that was sealed `wait_us` ago, and of those

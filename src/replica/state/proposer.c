@@ -1,7 +1,11 @@
 /* proposer.c: see proposer.h. */
 #include "src/replica/state/proposer.h"
 
+#include <stdlib.h>
+
 #include "base/chunk.h"
+#include "base/hash.h"
+#include "src/replica/state/request_record.h"
 
 enum {
     ORIGIN_RETRY_US = 200 * 1000,
@@ -129,6 +133,7 @@ void proposer_seal(struct proposer *proposer, struct batch *batch, uint32_t flag
     *(proposer->newest == NULL ? &proposer->oldest : &proposer->newest->next) = batch;
     proposer->newest = batch;
     proposer->inflight_count++;
+    proposer_forget_orphans(proposer);
     proposer->inflight_bytes += batch->body_size;
 }
 
@@ -138,6 +143,7 @@ struct batch *proposer_take_oldest(struct proposer *proposer) {
     proposer->oldest = batch->next;
     if (batch->next == NULL) proposer->newest = NULL;
     proposer->inflight_count--;
+    proposer_forget_orphans(proposer);
     proposer->inflight_bytes -= batch->body_size;
     return batch;
 }
@@ -179,4 +185,77 @@ size_t proposer_drop_commands(struct proposer *proposer) {
 void proposer_end_drop(struct proposer *proposer) {
     CHECK(proposer->inflight_count == 0);
     proposer->has_dropped = false;
+}
+
+/* --- orphans ---------------------------------------------------------------------------------- */
+
+static uint64_t hash_of(const struct request *request) {
+    uint64_t hash = hash_chain(request->command->id, request->db);
+    for (uint32_t i = 1; i < request->count; i++)
+        hash = hash_bytes(request->args[i], hash);
+    return hash;
+}
+
+static bool can_be_orphan(const struct command *command) {
+    return command != NULL && command->place == COMMAND_LOG &&
+           (command->flags & COMMAND_SUBSCRIBES) == 0;
+}
+
+/* 0 unless the record is a write. */
+static uint64_t hash_of_record(const struct command_registry *registry,
+                               const struct command_record *record) {
+    const struct command *command = command_by_id(registry, record->id);
+    if (!can_be_orphan(command)) return 0;
+    struct request_args args;
+    struct request request = request_of_record(command, record, request_args_init(&args, record));
+    uint64_t hash = hash_of(&request);
+    request_args_clear(&args);
+    return hash;
+}
+
+/* The first record of a transaction has the client of all its commands. */
+static void add_orphans(struct buffer *orphans, const struct command_registry *registry,
+                        const struct batch *batch) {
+    struct bytes rest = batch_body(batch);
+    struct command_record record;
+    bool has_left = false;
+    for (uint32_t i = 0; !batch->lacks_groups && command_record_take(&rest, &record); i++) {
+        const struct session *session = batch->slots[i].session;
+        if ((record.flags & RECORD_IN_GROUP) == 0)
+            has_left = session == NULL ? batch->unknown
+                                       : session->closed || session->departure != DEPARTURE_NONE;
+        uint64_t hash = has_left ? hash_of_record(registry, &record) : 0;
+        if (hash != 0) buffer_append(orphans, &hash, sizeof(hash));
+    }
+}
+
+static int compare_hashes(const void *one, const void *other) {
+    uint64_t a = load_u64(one), b = load_u64(other);
+    return (a > b) - (a < b);
+}
+
+static bool has_orphan(struct proposer *proposer, const struct command_registry *registry,
+                       uint64_t hash) {
+    struct buffer *orphans = &proposer->orphans;
+    if (!proposer->knows_orphans) {
+        for (const struct batch *batch = proposer->oldest; batch != NULL; batch = batch->next)
+            add_orphans(orphans, registry, batch);
+        if (orphans->size > 0)
+            qsort(orphans->data, orphans->size / sizeof(hash), sizeof(hash), compare_hashes);
+        proposer->knows_orphans = true;
+    }
+    return orphans->size > 0 && bsearch(&hash, orphans->data, orphans->size / sizeof(hash),
+                                        sizeof(hash), compare_hashes) != NULL;
+}
+
+bool proposer_has_orphan(struct proposer *proposer, const struct command_registry *registry,
+                         const struct request *request) {
+    return proposer->oldest != NULL && can_be_orphan(request->command) &&
+           has_orphan(proposer, registry, hash_of(request));
+}
+
+bool proposer_has_orphan_record(struct proposer *proposer, const struct command_registry *registry,
+                                const struct command_record *record) {
+    return proposer->oldest != NULL &&
+           has_orphan(proposer, registry, hash_of_record(registry, record));
 }

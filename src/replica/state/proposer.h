@@ -26,6 +26,8 @@ struct proposer {
     uint32_t inflight_count;
     size_t inflight_bytes;             /* of their bodies */
     uint64_t gap_number, gap_noted_us; /* the last batch that the leader has missed */
+    struct buffer orphans;             /* their sorted hashes, if knows_orphans */
+    bool knows_orphans;
 
     bool has_dropped; /* commands are missing, so no batch may be sealed */
 };
@@ -100,3 +102,19 @@ size_t proposer_drop_commands(struct proposer *proposer);
 /* Allows sealing again. Nothing may be in flight, and the unsealed commands must have been refused.
  */
 void proposer_end_drop(struct proposer *proposer);
+
+/* --- orphans: the writes in flight whose clients have left -------------------------------------
+ */
+
+struct request;
+
+/* Whether one has this command, database and arguments. Then its client has probably resent it. */
+bool proposer_has_orphan(struct proposer *proposer, const struct command_registry *registry,
+                         const struct request *request);
+bool proposer_has_orphan_record(struct proposer *proposer, const struct command_registry *registry,
+                                const struct command_record *record);
+/* Call it when a write may have become one. */
+static inline void proposer_forget_orphans(struct proposer *proposer) {
+    if (UNLIKELY(proposer->knows_orphans)) buffer_clear(&proposer->orphans);
+    proposer->knows_orphans = false;
+}

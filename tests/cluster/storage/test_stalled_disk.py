@@ -135,7 +135,7 @@ def test_full_follower(copies_on_write):
         expect(web.metrics(full)["hamok_disk_stalled"], 0, "hamok_disk_stalled")
         if not copies_on_write:
             expect(worker.read(), "-UNBLOCKED this node's disk is full: nothing was taken", "the worker")
-            expect(Connection(full).ask("GET a"), "-CLUSTERDOWN this node's disk is full: not executed", "a read")
+            expect(Connection(full).ask("GET a"), "-CLUSTERDOWN this node's disk is full: this attempt was not executed", "a read")
             full.process.terminate()
             expect(full.process.wait(PATIENCE_SECONDS), 1, "SIGTERM does not wait for space")
         check("is stalled" not in full.log(), "its log does not call the disk stalled")
@@ -188,7 +188,7 @@ def test_clients_move(arguments):
         check(subscriber.ends(), "the subscriber is disconnected")
         expect(worker.read(), "-UNBLOCKED this node's disk is stalled: nothing was taken", "the worker")
         expect(idle.ask("PING"), "+PONG", "PING")
-        expect(idle.ask("GET a"), "-CLUSTERDOWN this node's disk is stalled: not executed", "a new command")
+        expect(idle.ask("GET a"), "-CLUSTERDOWN this node's disk is stalled: this attempt was not executed", "a new command")
         check(idle.ends(), "a refused client is disconnected")
         check(nodes.leader(members) is not hung, "another node leads")
         expect(Connection(other).ask("RPUSH jobs x"), 1, "a push")

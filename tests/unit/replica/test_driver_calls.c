@@ -12,7 +12,7 @@
 #include "storages/core/acl/users.h"
 #include "tests/unit/fixtures/replica_box.h"
 
-#define NO_LEADER "-CLUSTERDOWN no leader is known to this node: not executed\r\n"
+#define NO_LEADER "-CLUSTERDOWN no leader is known to this node: this attempt was not executed\r\n"
 
 enum { MS = 1000, SECOND = 1000 * MS };
 

@@ -194,7 +194,8 @@ Test(large_entries, a_witness_drops_the_bodies_that_it_has_stored, .init = begin
 /* --- writes that a node holds while it catches up (held_writes.h) ----------------------------- */
 
 #define QUEUED "+OK\r\n+QUEUED\r\n+QUEUED\r\n"
-#define ABORTED "-CLUSTERDOWN the cluster did not take this write in time: not executed\r\n"
+#define ABORTED                                                                                    \
+    "-CLUSTERDOWN the cluster did not take this write in time: this attempt was not executed\r\n"
 
 static void expect_reply(uint32_t node, const char *request, const char *reply) {
     struct box_client *client = replica_box_client(&box, node);

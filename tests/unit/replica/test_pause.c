@@ -283,7 +283,7 @@ Test(pause, a_partitioned_node_gives_up_postponed_writes, .init = begin, .fini =
     replica_box_run(&box, 7 * 1000 * 1000);
     box.cut[2] = false; /* The writes must not reach the log now, since the pause is still on. */
     cr_assert(replica_box_settle(&box));
-#define NO_LEADER "-CLUSTERDOWN no leader is known to this node: not executed\r\n"
+#define NO_LEADER "-CLUSTERDOWN no leader is known to this node: this attempt was not executed\r\n"
     exchange(2, "", NO_LEADER);
     cr_expect(box_client_expect(&box, stopped, NO_LEADER));
     box_client_close(&box, stopped);

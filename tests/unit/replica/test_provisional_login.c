@@ -8,7 +8,7 @@
 #include "tests/unit/fixtures/replica_box.h"
 
 #define NOAUTH "NOAUTH Authentication required."
-#define NO_LEADER "-CLUSTERDOWN no leader is known to this node: not executed\r\n"
+#define NO_LEADER "-CLUSTERDOWN no leader is known to this node: this attempt was not executed\r\n"
 
 static struct replica_box box;
 static struct box_client *admin, *guest;

@@ -175,9 +175,10 @@ Test(replica, a_node_that_is_cut_off_says_clusterdown_for_what_it_never_sent) {
     replica_box_run(&box, 3 * 1000 * 1000);
     box_client_send(&box, client, "INCR x\r\nGET x\r\n");
     replica_box_run(&box, 6 * 1000 * 1000);
-    cr_expect(box_client_expect(&box, client,
-                                "-CLUSTERDOWN no leader is known to this node: not executed\r\n"
-                                "-CLUSTERDOWN no leader is known to this node: not executed\r\n"));
+    cr_expect(box_client_expect(
+        &box, client,
+        "-CLUSTERDOWN no leader is known to this node: this attempt was not executed\r\n"
+        "-CLUSTERDOWN no leader is known to this node: this attempt was not executed\r\n"));
     cr_expect_eq(replica_statistics(box.replicas[lonely])->clusterdown_replies, 2);
     box.cut[lonely] = false;
     cr_assert(replica_box_settle(&box));
@@ -185,6 +186,50 @@ Test(replica, a_node_that_is_cut_off_says_clusterdown_for_what_it_never_sent) {
     cr_expect(box_client_expect(&box, client, ":1\r\n$1\r\n1\r\n"));
     box_client_close(&box, client);
     replica_box_clear(&box);
+}
+
+Test(replica, a_refused_copy_of_an_undecided_write_is_unknown) {
+    static const char unknown[] = "-UNKNOWN this attempt was not executed, but the same write of a "
+                                  "closed connection may still be\r\n";
+    static const char refused[] =
+        "-CLUSTERDOWN no leader is known to this node: this attempt was not executed\r\n";
+    static const struct {
+        const char *first, *second, *reply;
+        bool stays;
+        uint8_t db;
+    } cases[] = {
+        {"INCR x\r\n", "INCR x\r\n", unknown},
+        {"MULTI\r\nINCR x\r\nEXEC\r\n", "INCR x\r\n", unknown},
+        {"INCR x\r\n", "INCR y\r\n", refused},
+        {"INCR x\r\n", "DECR x\r\n", refused},
+        {"INCR x\r\n", "INCR x\r\n", refused, .db = 1},
+        {"MULTI\r\nINCR x\r\nGET x\r\nEXEC\r\n", "GET x\r\n", refused},
+        {"INCR x\r\n", "INCR x\r\n", refused, .stays = true},
+    };
+    /* A new connection is refused at its login, and an old one with the open batch. */
+    for (size_t i = 0; i < 2 * COUNT_OF(cases); i++) {
+        struct replica_box box;
+        uint32_t lonely = replica_box_begin(&box, 3) % 3 + 1;
+        struct box_client *first = replica_box_client(&box, lonely),
+                          *second = i % 2 == 0 ? replica_box_client(&box, lonely) : NULL;
+        replica_box_run(&box, 100 * 1000);
+        box.cut[lonely] = true;
+        first->session->db = cases[i / 2].db;
+        box_client_send(&box, first, cases[i / 2].first);
+        replica_box_run(&box, 3 * 1000 * 1000);
+        if (!cases[i / 2].stays) box_client_close(&box, first);
+        if (second == NULL) {
+            second = replica_box_client(&box, lonely);
+            replica_session_confirm_login(box.replicas[lonely], second->session);
+        }
+        box_client_send(&box, second, cases[i / 2].second);
+        replica_box_run(&box, 6 * 1000 * 1000);
+        cr_expect(box_client_expect(&box, second, cases[i / 2].reply), "case %zu", i);
+        cr_expect_eq(session_may_end(second->session), cases[i / 2].reply == unknown, "%zu", i);
+        if (cases[i / 2].stays) box_client_close(&box, first);
+        box_client_close(&box, second);
+        replica_box_clear(&box);
+    }
 }
 
 /* SET y to so many bytes, up to 70000. */
@@ -316,7 +361,8 @@ Test(replica, at_its_bound_a_node_answers_what_needs_no_room) {
     replica_box_clear(&box);
 }
 
-#define NOT_IN_TIME "-CLUSTERDOWN the cluster did not take this write in time: not executed\r\n"
+#define NOT_IN_TIME                                                                                \
+    "-CLUSTERDOWN the cluster did not take this write in time: this attempt was not executed\r\n"
 
 /* Seals what its clients sent on a node that leads, alone from now on: no outcome for 40 s. */
 static void be_alone_with(struct replica_box *box, uint32_t leader, struct box_client *client,
@@ -875,15 +921,16 @@ Test(replica, nobody_waits_for_a_node_that_has_fenced_itself) {
     box.cut[leader] = true;
     box_client_send(&box, writer, "INCR x\r\n");
     replica_box_run(&box, 2000);
-    box_client_send(&box, late, "INCR x\r\nGET x\r\n");
+    box_client_send(&box, late, "INCR y\r\nGET x\r\n");
     replica_fail(box.replicas[leader], "for this test");
     replica_turn_end(box.replicas[leader], (struct replica_moment){box.now_us, box.wall_ms});
     cr_expect(box_client_expect(&box, writer,
                                 "-UNKNOWN the cluster did not answer in time: this write may or "
                                 "may not have been executed\r\n"));
-    cr_expect(box_client_expect(&box, late,
-                                "-CLUSTERDOWN no leader is known to this node: not executed\r\n"
-                                "-CLUSTERDOWN no leader is known to this node: not executed\r\n"));
+    cr_expect(box_client_expect(
+        &box, late,
+        "-CLUSTERDOWN no leader is known to this node: this attempt was not executed\r\n"
+        "-CLUSTERDOWN no leader is known to this node: this attempt was not executed\r\n"));
     box_client_close(&box, writer);
     box_client_close(&box, late);
     replica_box_clear(&box);
@@ -1007,7 +1054,7 @@ Test(replica, a_subscription_that_was_not_executed_ends_its_connection) {
     box_client_send(&box, other, "INCR x\r\n");
     replica_box_run(&box, 6 * 1000 * 1000);
     static const char *const down =
-        "-CLUSTERDOWN no leader is known to this node: not executed\r\n";
+        "-CLUSTERDOWN no leader is known to this node: this attempt was not executed\r\n";
     cr_expect(box_client_expect(&box, listener, down));
     cr_expect(box_client_expect(&box, other, down));
     cr_expect(session_may_end(listener->session), "else it would take nothing but SUBSCRIBE");

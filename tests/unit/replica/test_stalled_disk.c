@@ -77,7 +77,7 @@ static void expect_kept(const struct box_client *client) {
 }
 
 #define TOOK_X "*2\r\n$1\r\nk\r\n$1\r\nx\r\n"
-#define STALLED "-CLUSTERDOWN this node's disk is stalled: not executed\r\n"
+#define STALLED "-CLUSTERDOWN this node's disk is stalled: this attempt was not executed\r\n"
 
 Test(stalled_disk, all_nodes_count_a_follower_as_failed_until_it_returns, .init = begin,
      .fini = end) {
@@ -144,7 +144,7 @@ Test(stalled_disk, a_login_does_not_wait_for_entries_that_the_node_cannot_get, .
     replica_session_confirm_login(box.replicas[first], client->session);
     box_client_send(&box, client, "MULTI\r\nEXEC\r\n");
     EXPECT_REPLY(client, "+OK\r\n-EXECABORT Transaction discarded because of: CLUSTERDOWN this "
-                         "node's disk is stalled: not executed\r\n");
+                         "node's disk is stalled: this attempt was not executed\r\n");
 }
 
 Test(stalled_disk, a_write_that_the_node_cannot_apply_has_an_unknown_outcome, .init = begin,
@@ -165,8 +165,8 @@ Test(stalled_disk, without_a_majority_clients_stay, .init = begin, .fini = end) 
     cr_expect_geq(replica_uncommitted_us(box.replicas[leader]), 5 * SECOND);
     struct box_client *late = send_to(leader, "SET b 1\r\n");
     replica_box_run(&box, 20 * SECOND);
-    EXPECT_REPLY(late,
-                 "-CLUSTERDOWN no majority of the nodes has a working disk: not executed\r\n");
+    EXPECT_REPLY(late, "-CLUSTERDOWN no majority of the nodes has a working disk: this attempt was "
+                       "not executed\r\n");
     expect_kept(subscriber);
     resume(first);
     EXPECT_REPLY(writer, "+OK\r\n");

@@ -349,8 +349,9 @@ Test(watch, a_watch_that_was_refused_is_lost, .fini = end) {
     replica_box_run(&box, SECOND);
     box_client_send(&box, client, "WATCH k\r\n");
     replica_box_run(&box, 6 * SECOND);
-    cr_expect(box_client_expect(&box, client,
-                                "-CLUSTERDOWN no leader is known to this node: not executed\r\n"));
+    cr_expect(box_client_expect(
+        &box, client,
+        "-CLUSTERDOWN no leader is known to this node: this attempt was not executed\r\n"));
     box.cut[other] = false;
     cr_assert(replica_box_settle(&box));
     replica_box_run(&box, SECOND);
@@ -368,9 +369,9 @@ Test(watch, a_refused_transaction_leaves_no_local_commands_behind, .fini = end) 
     replica_box_run(&box, 2 * SECOND);
     box_client_send(&box, client, "MULTI\r\nSELECT 1\r\nEXEC\r\n");
     replica_box_run(&box, 10 * SECOND);
-    cr_expect(box_client_expect(
-        &box, client,
-        "+OK\r\n+QUEUED\r\n-CLUSTERDOWN no leader is known to this node: not executed\r\n"));
+    cr_expect(box_client_expect(&box, client,
+                                "+OK\r\n+QUEUED\r\n-CLUSTERDOWN no leader is known to this node: "
+                                "this attempt was not executed\r\n"));
     box.cut[node] = false;
     replica_box_run(&box, 5 * SECOND);
     send(client, "WATCH k\r\nMULTI\r\nSELECT 0\r\nEXEC\r\nEXISTS k\r\n",

@@ -444,7 +444,7 @@ Test(gateway, reports_the_commands_that_have_run_to_the_observer) {
     gateway->config.unsealed_wait_us = (uint64_t)100 * MS;
     separate(A, B);
     EXPECT(ask(client, "GET b\r\n"),
-           "-CLUSTERDOWN the shard of this key does not answer: not executed");
+           "-CLUSTERDOWN the shard of this key does not answer: this attempt was not executed");
     EXPECT(text, "");
     gateway->config.observer = NULL;
 }

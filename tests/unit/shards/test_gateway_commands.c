@@ -9,7 +9,7 @@
 #include "storages/core/watch/watched.h"
 #include "tests/unit/shards/gateway_results.h"
 
-#define SILENT "CLUSTERDOWN the shard of this key does not answer: not executed"
+#define SILENT "CLUSTERDOWN the shard of this key does not answer: this attempt was not executed"
 #define PARTIAL                                                                                    \
     "-UNKNOWN this command was executed for only some of its keys, because one shard replied: "
 #define MALFORMED "-ERR a shard sent a malformed reply"

@@ -118,7 +118,7 @@ Test(sharded, a_shard_that_is_down_refuses_and_ends_only_its_subscribers) {
     EXPECT(ask(old, "SSUBSCRIBE b\r\n"), SUBSCRIBED("b", "1"));
     box.is_cut[B] = true;
     EXPECT(ask(other, "SSUBSCRIBE c b\r\n"),
-           "-CLUSTERDOWN the shard of this key does not answer: not executed");
+           "-CLUSTERDOWN the shard of this key does not answer: this attempt was not executed");
     EXPECT(ask(other, "SSUBSCRIBE a\r\n"), SUBSCRIBED("a", "1"));
     AWAIT(is_ending(old));
     box.is_cut[B] = false;
@@ -442,7 +442,8 @@ Test(caches, tracking_waits_for_a_silent_shard_only_until_it_is_unreachable) {
     send_text(client, "CLIENT TRACKING ON\r\nGET b\r\n");
     EXPECT(after(250 * MS, client), "");
     EXPECT(after(200 * MS, client), "+OK");
-    EXPECT(next(client), "-CLUSTERDOWN the shard of this key does not answer: not executed");
+    EXPECT(next(client),
+           "-CLUSTERDOWN the shard of this key does not answer: this attempt was not executed");
     replica_fail(replica_of(client), "for this test");
     box.is_lost[A] = true;
     cr_expect_not_null(strstr(ask(client, "CLIENT TRACKING ON\r\n"), "+OK"));

@@ -94,9 +94,8 @@ Test(ordering, a_channel_of_a_shard_that_is_down_delays_no_other_slot) {
     EXPECT(after(20 * MS, writer), "+OK :0 :7");
     /* PUBLISH has run, and only its reply waits for that shard's count. */
     cr_expect_eq(replica_statistics(shard_box_replica(&box, A))->publish_relayed, 1);
-    EXPECT(
-        next(reader),
-        "-CLUSTERDOWN the shard of this key does not answer: not executed " SUBSCRIBED("c", "1"));
+    EXPECT(next(reader), "-CLUSTERDOWN the shard of this key does not answer: this attempt was not "
+                         "executed " SUBSCRIBED("c", "1"));
     cr_expect_eq(sharded_channels(C), 1);
 }
 

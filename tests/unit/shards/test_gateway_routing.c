@@ -6,7 +6,8 @@
 
 #define UNKNOWN(reason) "-UNKNOWN " reason ": this command may or may not have been executed"
 #define MALFORMED UNKNOWN("its shard sent a malformed reply")
-#define NO_ANSWER "-CLUSTERDOWN the shard of this key does not answer: not executed"
+#define NO_ANSWER                                                                                  \
+    "-CLUSTERDOWN the shard of this key does not answer: this attempt was not executed"
 #define NOT_SERVED "-CLUSTERDOWN Hash slot not served"
 #define POPPED "*2 $1 b $1 x"
 #define SHA "e0e1f9fabfc9d4800c877a703b823ac0578ff8db" /* return 1 */

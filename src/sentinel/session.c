@@ -91,6 +91,13 @@ static bool is_http(struct bytes name) {
 }
 
 /* An operator can always authenticate and end the pause. A failover that has begun goes on. */
+static bool awaits_master(const struct sentinel_call *call) {
+    const struct sentinel_tracker *tracker = call->service->tracker;
+    return tracker->state == SENTINEL_MASTER_AWAITED ||
+           (sentinel_tracker_predecessor(tracker) != NULL &&
+            sentinel_library_resends(buffer_bytes(&call->session->library_name)));
+}
+
 static bool is_paused(const struct sentinel_call *call) {
     const struct sentinel_service *service = call->service;
     return service->tracker->topology.now_us < service->paused_until_us &&
@@ -132,8 +139,7 @@ static void run_request(struct sentinel_call *call) {
                            call->command->name);
     else if ((flags & SENTINEL_NAMES_MASTER) && !sentinel_has_name(service, call->args[2]))
         reply_error(call->reply, "ERR No such master with that name");
-    else if (is_paused(call) || ((flags & SENTINEL_NEEDS_MASTER) &&
-                                 service->tracker->state == SENTINEL_MASTER_AWAITED))
+    else if (is_paused(call) || ((flags & SENTINEL_NEEDS_MASTER) && awaits_master(call)))
         session->is_held = true;
     else
         run_if_authorized(call);

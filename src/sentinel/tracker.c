@@ -32,6 +32,7 @@ static void set_master(struct sentinel_tracker *tracker, const struct sentinel_a
         tracker->is_cut_over = id == 0 || tracker->master_id == 0;
         tracker->owes_switch = true;
         tracker->previous_master = tracker->master;
+        tracker->previous_master_id = tracker->master_id;
     }
     if (is_new || tracker->state != SENTINEL_MASTER_UP)
         tracker->switch_due_us = now_us + SENTINEL_SWITCH_DELAY_US;
@@ -168,4 +169,16 @@ void sentinel_tracker_update(struct sentinel_tracker *tracker,
 bool sentinel_tracker_is_waiting(const struct sentinel_tracker *tracker) {
     return tracker->state == SENTINEL_MASTER_AWAITED ||
            (tracker->state == SENTINEL_MASTER_UP && tracker->owes_switch);
+}
+
+const struct sentinel_node *sentinel_tracker_predecessor(const struct sentinel_tracker *tracker) {
+    if (!tracker->owes_switch || tracker->is_cut_over || tracker->state != SENTINEL_MASTER_UP)
+        return NULL;
+    const struct sentinel_node *node =
+        sentinel_find_node(&tracker->topology, tracker->previous_master_id);
+    return node != NULL && node->is_connected ? node : NULL;
+}
+
+bool sentinel_library_resends(struct bytes name) {
+    return bytes_equal(bytes_slice(name, 0, strlen("go-redis")), BYTES("go-redis"));
 }

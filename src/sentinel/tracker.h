@@ -59,6 +59,7 @@ struct sentinel_tracker {
     /* A switch that is not published yet. */
     bool owes_switch, is_cut_over;
     struct sentinel_address previous_master;
+    uint32_t previous_master_id;
     uint64_t switch_due_us;
 
     struct sentinel_health health[SENTINEL_NODES_MAX + 1]; /* by id */
@@ -74,3 +75,8 @@ bool sentinel_tracker_is_usable(const struct sentinel_tracker *tracker,
                                 const struct sentinel_node *node);
 /* Whether a short timer is running, so that updates should come every few milliseconds. */
 bool sentinel_tracker_is_waiting(const struct sentinel_tracker *tracker);
+
+/* The former leader, while it is connected and its switch is not published yet; otherwise NULL. */
+const struct sentinel_node *sentinel_tracker_predecessor(const struct sentinel_tracker *tracker);
+/* Whether this library closes busy connections when it learns of a new master, and resends. */
+bool sentinel_library_resends(struct bytes name);

@@ -41,6 +41,18 @@ static struct verdict check_exec_conditions(const struct request *request) {
     return verdict_run();
 }
 
+/* Its client has probably timed out, and may have written newer data elsewhere since. An error
+ * serves a client that has only closed its sending side, and still waits. */
+static struct verdict check_stale_input(const struct session *session,
+                                        const struct command *command) {
+    if (LIKELY(!session->is_stale) || session->reply_mode != SESSION_REPLY_ON ||
+        (command->place != COMMAND_LOG && command->id != ID_EXEC))
+        return verdict_run();
+    return verdict_refuse(REASON_UNAVAILABLE,
+                          "CLUSTERDOWN this node stood still, and the connection was closed "
+                          "meanwhile: this attempt was not executed");
+}
+
 /* Unlike EXEC itself, its conditions need the data. */
 static const struct command *command_for_node_state(const struct replica *replica,
                                                     const struct request *request) {
@@ -114,6 +126,7 @@ struct verdict session_admit(struct replica *replica, struct session *session,
     if (passes(verdict)) verdict = check_subscriber(replica, session, command);
     if (passes(verdict))
         verdict = check_node_state(replica, command_for_node_state(replica, request));
+    if (passes(verdict)) verdict = check_stale_input(session, command);
     if (passes(verdict)) verdict = check_provisional_login(replica, session, request);
     if (passes(verdict)) verdict = check_source(replica, session, command);
     if (passes(verdict)) verdict = check_restrictions(replica, session, request);

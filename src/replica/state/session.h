@@ -163,6 +163,7 @@ struct session {
     uint8_t db;
     bool authenticated;
     bool is_tolerated;    /* it never logged in, and stays only while "default" needs no password */
+    bool is_stale;        /* it hung up while the node stood still, long after its unread input */
     uint8_t reply_mode;   /* enum session_reply_mode */
     struct buffer output; /* replies that may leave */
     size_t output_sent;   /* bytes at its front that the driver has sent but not removed */
@@ -263,7 +264,7 @@ struct session {
     /* Written by: session/, consensus/forward.c */
     bool subscribed_sealed; /* the cluster may know that it subscribes: its end has to be told */
 
-    /* Written by: state/task.c, shards/catalog_wait.c */
+    /* Written by: state/task.c, shards/catalog_wait.c, clients.c */
     struct task *task;  /* of the command that waits for its reply (task.h); or NULL */
     bool has_left_wait; /* it hung up while it waited for an election, or in a task such as WAIT */
 

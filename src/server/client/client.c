@@ -23,6 +23,7 @@
 #include "src/replica/session/tracking.h"
 #include "src/replica/state/task.h"
 #include "src/replica/state/watches.h"
+#include "src/sentinel/tracker.h"
 #include "src/server/acl/logins.h"
 #include "src/server/client/release.h"
 #include "src/server/disk/own_files.h"
@@ -52,6 +53,8 @@ struct client_list {
     struct client *readable;    /* found so by this turn's poll, and not yet read from */
     struct buffer spare_output; /* lent to clients with large replies, so it stays in the cache */
     uint64_t served_term;       /* for clients_note_leader(); 0 while the node does not serve */
+    uint64_t read_us;           /* the beginning of the last turn that has read from clients */
+    uint64_t suspect_until_us;  /* until then, input may date from a gap between two turns */
     uint64_t poll;              /* replica_wanted_poll() that is under way, or 0 */
     bool has_peeked;            /* at a TLS stream, whose input no poll will report */
     struct client_tally tally;
@@ -509,6 +512,11 @@ static void note_query_limit(struct client *client) {
              (unsigned long long)client->session->id, address);
 }
 
+static enum client_release release_of(const struct client *client) {
+    if (UNLIKELY(client->is_dismissed)) return RELEASE_ALL;
+    return client->door == DOOR_PORT ? client->server->client_release : RELEASE_NONE;
+}
+
 void client_flush(struct client *client, struct replica_moment moment) {
     struct session *session = client->session;
     if (client->closing) return;
@@ -533,10 +541,12 @@ void client_flush(struct client *client, struct replica_moment moment) {
         stop_unused_hold_timer(client->server);
     }
     if (!client->write_blocked && has_unsent(client)) {
-        bool may_release =
-            UNLIKELY(client->server->client_release != RELEASE_NONE) && client->door == DOOR_PORT;
-        if (may_release && release_waits(session, &client->release_wait_us, moment.now_us)) return;
-        bool is_released = may_release && release_begin(session, &client->stream);
+        enum client_release release = release_of(client);
+        if (UNLIKELY(release == RELEASE_ALL) &&
+            release_waits(session, &client->release_wait_us, moment.now_us))
+            return;
+        bool is_released =
+            UNLIKELY(release != RELEASE_NONE) && release_begin(session, release, &client->stream);
         if (client->connection != NULL) {
             write_to_thread(client, is_released);
         } else if (!write_to_socket(client, is_released)) {
@@ -558,9 +568,29 @@ void clients_flush_waiting(struct server *server) {
     struct replica_moment moment = server_moment(server);
     for (struct client *client = server->clients; client != NULL; client = client->next) {
         if (client->release_wait_us == 0) continue;
-        if (server->client_release != RELEASE_ALL) client->release_wait_us = 0;
+        if (release_of(client) != RELEASE_ALL) client->release_wait_us = 0;
         client_flush(client, moment);
     }
+}
+
+/* As in Redis, a reply counts as activity. */
+static uint64_t last_activity_us(const struct client *client) {
+    return client->replied_us > client->active_us ? client->replied_us : client->active_us;
+}
+
+void clients_release_resenders(struct server *server, uint64_t before_us) {
+    uint64_t now_us = clock_us();
+    for (struct client *client = server->clients; client != NULL; client = client->next) {
+        const struct session *session = client->session;
+        if (client->door != DOOR_PORT || client->opened_us > before_us ||
+            !sentinel_library_resends(buffer_bytes(&session->library_name)) ||
+            !release_loses_nothing(session))
+            continue;
+        client->is_dismissed = true;
+        if (is_answered(client) && now_us - last_activity_us(client) >= RELEASE_WAIT_US)
+            client_close_later(client);
+    }
+    clients_flush_waiting(server);
 }
 
 /* What was sent stands in the socket until the client's machine has room for it: that tells of a
@@ -688,6 +718,16 @@ static enum receipt receive(struct client *client) {
     return RECEIPT_BYTES;
 }
 
+/* A client that has had a reply since the gap is in a long pipeline. If it has left, that reply
+ * causes a reset. */
+static bool has_stale_input(const struct client *client, uint64_t now_us) {
+    const struct server *server = client->server;
+    bool follows_gap = now_us < server->client_list->suspect_until_us ||
+                       now_us - server->turn_began_us > HANGUPS_GAP_US;
+    return UNLIKELY(follows_gap) && now_us - client->replied_us > HANGUPS_GAP_US &&
+           hangups_has_stale_input(&client->hangup);
+}
+
 /* Runs the commands in the query buffer. */
 static void run_input(struct client *client) {
     struct server *server = client->server;
@@ -696,6 +736,7 @@ static void run_input(struct client *client) {
     client->active_us = moment.now_us;
     if (hold_is_active(&client->hold)) release_hold(client, moment);
     bool was_idle = session->queue.count == 0 && session->output.size == 0;
+    if (was_idle && has_stale_input(client, moment.now_us)) session->is_stale = true;
     bool has_borrowed = was_idle && lend_spare_output(client);
     replica_client_received(server->replica, session, 0, moment);
     hangups_review(&server->client_list->hangups, &client->hangup);
@@ -885,6 +926,9 @@ bool clients_have_peeked(const struct server *server) {
 /* After a slow command the peers come first again (SAFETY 16); epoll tells once more of whoever was
  * not read from, in the same order. */
 void clients_read(struct server *server) {
+    if (UNLIKELY(server->turn_began_us - server->client_list->read_us > HANGUPS_GAP_US))
+        server->client_list->suspect_until_us = server->turn_began_us + HANGUPS_GAP_US;
+    server->client_list->read_us = server->turn_began_us;
     if (UNLIKELY(server->client_list->has_peeked)) read_peeked(server);
     if (server->io_threads != NULL)
         read_from_threads(server);
@@ -1058,11 +1102,6 @@ void client_note_authentication(struct client *client) {
 }
 
 /* --- from time to time ----------------------------------------------------------------------- */
-
-/* As in Redis, a reply counts as activity. */
-static uint64_t last_activity_us(const struct client *client) {
-    return client->replied_us > client->active_us ? client->replied_us : client->active_us;
-}
 
 /* The reply of a dirty session is about to be sent. */
 static bool is_timed_out(const struct client *client, uint64_t now_us) {

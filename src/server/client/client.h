@@ -31,6 +31,7 @@ struct client {
     uint64_t taken_bytes;         /* of its replies, when it was last looked at while stopping; */
     uint64_t taken_us;            /* and since when it has been as many; 0: not looked at yet */
     uint64_t release_wait_us;     /* see release_waits() */
+    bool is_dismissed;            /* by clients_release_resenders() */
     struct hold hold;
     struct client_share share;
     struct hangup_client hangup;
@@ -112,6 +113,9 @@ void client_answer_peeked(struct client *client, char *peeked, size_t size, stru
 bool clients_have_peeked(const struct server *server);
 /* Tries again for the clients whose output release_waits() has kept back. */
 void clients_flush_waiting(struct server *server);
+/* Releases the go-redis connections that were opened before then: busy ones after a reply, and the
+ * others at once. Call it every few milliseconds, until they have had time for that. */
+void clients_release_resenders(struct server *server, uint64_t before_us);
 /* Whether it has taken any of its replies since this was first asked, or in the last second. */
 bool client_takes_replies(struct client *client, uint64_t now_us);
 /* Reads again from those that back-pressure had stopped and that may go on. */

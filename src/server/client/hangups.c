@@ -1,6 +1,8 @@
 /* hangups.c: see hangups.h. */
 #include "src/server/client/hangups.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/epoll.h>
 
@@ -48,9 +50,20 @@ void hangups_watch(struct hangups *hangups, struct hangup_client *client) {
     hangups_poll(hangups);
 }
 
-void hangups_check(struct hangup_client *client) {
+static bool has_hung_up(const struct hangup_client *client) {
     struct pollfd socket = {.fd = client->stream->fd, .events = POLLRDHUP};
-    if (client->session->departure == DEPARTURE_NONE && poll(&socket, 1, 0) > 0) report(client);
+    return poll(&socket, 1, 0) > 0;
+}
+
+void hangups_check(struct hangup_client *client) {
+    if (client->session->departure == DEPARTURE_NONE && has_hung_up(client)) report(client);
+}
+
+bool hangups_has_stale_input(const struct hangup_client *client) {
+    struct tcp_info info = {.tcpi_last_data_recv = UINT32_MAX}; /* A Unix socket has no age. */
+    socklen_t size = sizeof(info);
+    (void)getsockopt(client->stream->fd, IPPROTO_TCP, TCP_INFO, &info, &size);
+    return info.tcpi_last_data_recv >= HANGUPS_GAP_US / 2000 && has_hung_up(client);
 }
 
 void hangups_forget(struct hangups *hangups, struct hangup_client *client) {

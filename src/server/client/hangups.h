@@ -9,6 +9,9 @@
 #include "src/replica/state/replica.h"
 #include "src/server/io_threads/io_threads.h"
 
+/* A loop that has stood still for so long may find requests whose clients have timed out. */
+enum { HANGUPS_GAP_US = 1000 * 1000 };
+
 /* A part of each client. The pointers are borrowed until its departure is DEPARTURE_CLOSING. */
 struct hangup_client {
     struct replica *replica;
@@ -31,6 +34,8 @@ void hangups_poll(struct hangups *hangups);
 void hangups_watch(struct hangups *hangups, struct hangup_client *client);
 /* Reports the client if it has hung up, and does not add it to the set. */
 void hangups_check(struct hangup_client *client);
+/* Whether it has hung up, and its last input arrived at least half of HANGUPS_GAP_US ago. */
+bool hangups_has_stale_input(const struct hangup_client *client);
 /* Must precede the close of its socket. */
 void hangups_forget(struct hangups *hangups, struct hangup_client *client);
 void hangups_clear(struct hangups *hangups);

@@ -231,19 +231,38 @@ void listeners_close(struct server *server) {
     if (has[DOOR_ADMIN]) sockets_remove_unix(ADMIN_SOCKET_NAME);
 }
 
-/* The same address can't be bound twice: the old sockets of the port go first and come back if the
- * new ones fail. A port that does not change stays open, and keeps its backlog. */
-bool listeners_change(struct server *server, const struct config *wanted, struct buffer *error) {
+/* Those that differ from the ports of `unless`, or all if it is NULL. */
+static void close_ports(struct server *server, const struct config *unless) {
     uint32_t count = server->listener_count;
     server->listener_count = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct listener listener = server->listeners[i];
         ev_io_stop(server->loop, &server->listeners[i].watcher);
-        if (listener.port != NULL && differs(&server->config, wanted, listener.port))
+        if (listener.port != NULL &&
+            (unless == NULL || differs(&server->config, unless, listener.port)))
             close(listener.fd);
         else
             add_listener(server, listener.fd, listener.door, listener.port);
     }
+}
+
+void listeners_close_ports(struct server *server) {
+    listeners_poll(server);
+    close_ports(server, NULL);
+}
+
+void listeners_reopen_ports(struct server *server) {
+    struct buffer error = {0};
+    close_ports(server, NULL); /* CONFIG SET may have opened some. */
+    if (!open_ports(server, &server->config, NULL, &error))
+        log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)error.size, error.data);
+    buffer_clear(&error);
+}
+
+/* The same address can't be bound twice: the old sockets of the port go first and come back if the
+ * new ones fail. A port that does not change stays open, and keeps its backlog. */
+bool listeners_change(struct server *server, const struct config *wanted, struct buffer *error) {
+    close_ports(server, wanted);
     uint32_t kept = server->listener_count;
     if (open_ports(server, wanted, &server->config, error)) return true;
     log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)error->size, error->data);

@@ -7,6 +7,9 @@
  * then nothing is open. */
 bool listeners_open(struct server *server, struct buffer *error) MUST_USE;
 void listeners_close(struct server *server);
+/* Accepts the waiting connections, and closes the TCP ports. The Unix sockets stay open. */
+void listeners_close_ports(struct server *server);
+void listeners_reopen_ports(struct server *server);
 /* CONFIG SET bind, port: opens the new ones first; on failure the old ones stay. */
 bool listeners_change(struct server *server, const struct config *wanted,
                       struct buffer *error) MUST_USE;

@@ -17,19 +17,18 @@ static bool ends_with_refusal(struct bytes output) {
     return false;
 }
 
-/* Everything received is answered, and no transaction or subscription would be lost. */
+bool release_loses_nothing(const struct session *session) {
+    return session->input.size == session->input_consumed && !session->in_multi &&
+           session->watches == NULL && session->subscriptions == 0 && !session->monitors;
+}
+
 static bool is_between_requests(const struct session *session) {
-    return session->queue.count == 0 && session->input.size == session->input_consumed &&
-           !session->in_multi && session->watches == NULL && session->subscriptions == 0 &&
-           !session->monitors;
+    return session->queue.count == 0 && release_loses_nothing(session);
 }
 
 bool release_waits(const struct session *session, uint64_t *since_us, uint64_t now_us) {
-    const uint64_t wait_us = 50 * 1000;
-    const struct server *server = session->server;
-    bool applies = server->client_release == RELEASE_ALL;
-    if (applies && *since_us == 0 && is_between_requests(session)) *since_us = now_us;
-    if (applies && *since_us != 0 && now_us - *since_us < wait_us) return true;
+    if (*since_us == 0 && is_between_requests(session)) *since_us = now_us;
+    if (*since_us != 0 && now_us - *since_us < RELEASE_WAIT_US) return true;
     *since_us = 0;
     return false;
 }
@@ -38,12 +37,12 @@ static void set_cork(const struct stream *stream, int is_on) {
     (void)setsockopt(stream->fd, IPPROTO_TCP, TCP_CORK, &is_on, sizeof(is_on));
 }
 
-bool release_begin(const struct session *session, const struct stream *stream) {
-    const struct server *server = session->server;
+bool release_begin(const struct session *session, enum client_release release,
+                   const struct stream *stream) {
     struct bytes unsent =
         bytes_slice(buffer_bytes(&session->output), session->output_sent, SIZE_MAX);
     if (unsent.size == 0 || !is_between_requests(session)) return false;
-    if (server->client_release == RELEASE_REFUSED && !ends_with_refusal(unsent)) return false;
+    if (release == RELEASE_REFUSED && !ends_with_refusal(unsent)) return false;
     set_cork(stream, 1);
     return true;
 }

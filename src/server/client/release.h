@@ -10,13 +10,18 @@
 #include "src/server/net/stream.h"
 #include "src/server/state/server_state.h"
 
-/* Whether to keep a client's output back for now. A client may write a pipeline in several pieces,
- * so under RELEASE_ALL the last reply waits 50 ms for the rest. *since_us is the client's, and
+enum { RELEASE_WAIT_US = 50 * 1000 };
+
+/* It has no transaction, no subscription and no part of a request. */
+bool release_loses_nothing(const struct session *session);
+/* Under RELEASE_ALL: whether to keep a client's output back for now. A client may write a pipeline
+ * in several pieces, so the last reply waits for the rest. *since_us is the client's, and
  * nonzero while its output is kept back: the caller has to try again. */
 bool release_waits(const struct session *session, uint64_t *since_us, uint64_t now_us);
 /* Before a TCP client's output is written. Returns true if the connection should end with it; the
  * socket then holds back what is written until release_finish(). */
-bool release_begin(const struct session *session, const struct stream *stream);
+bool release_begin(const struct session *session, enum client_release release,
+                   const struct stream *stream);
 /* After the write. If it was complete, sends it in one segment with the end of the stream, and
  * returns true. A client that finds the end before its next request reconnects without an error. */
 bool release_finish(const struct session *session, struct stream *stream);

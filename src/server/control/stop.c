@@ -23,7 +23,7 @@ enum { HAND_OVER_ELECTIONS = 3 };
 
 struct stop {
     uint64_t since_us, deadline_us;
-    bool skips_draining, saves, is_drained;
+    bool skips_draining, saves, is_drained, has_closed_ports;
     bool is_plain;    /* neither SAVE nor NOSAVE was requested */
     bool saves_first; /* HANDING_OVER waits for `dump` */
     struct final_dump dump;
@@ -80,7 +80,8 @@ static void set_release(struct server *server, enum client_release release) {
 
 /* Sentinel clients stay with a former leader. Once another node leads, this one serves for a second
  * more: clients that listen for +switch-master move in its first half, and the others are released
- * in its second half. Those may ask this node's Sentinel port next, so it stays open to the end. */
+ * in its second half. Those may ask this node's Sentinel port next, so it stays open to the end.
+ * The data ports close before the release, which would end a new connection in its handshake. */
 static bool lingers(struct server *server, uint64_t now_us) {
     const uint64_t half_us = 500 * 1000;
     struct stop *stop = server->stop;
@@ -92,6 +93,9 @@ static bool lingers(struct server *server, uint64_t now_us) {
         if (leader == 0 || leader == server->identity.id || !has_clients) return false;
         stop->linger_since_us = now_us;
     }
+    if (now_us - stop->linger_since_us < half_us / 2) return true;
+    if (!stop->has_closed_ports) listeners_close_ports(server);
+    stop->has_closed_ports = true;
     if (now_us - stop->linger_since_us < half_us) return true;
     set_release(server, RELEASE_ALL);
     /* Not every library goes on to the next Sentinel after a reset during a TLS handshake. */
@@ -371,6 +375,8 @@ bool server_serve_on(struct server *server) {
     if (server->stop_phase != STOP_HANDING_OVER) return false;
     server->stop_phase = STOP_NONE;
     server->stop->linger_since_us = server->stop->redirect_since_us = 0;
+    if (server->stop->has_closed_ports) listeners_reopen_ports(server);
+    server->stop->has_closed_ports = false;
     replica_redirect_clients(server->replica, NULL, server_moment(server));
     set_release(server, RELEASE_NONE);
     set_stopping(server, false);

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "src/server/client/appearance.h"
+#include "src/server/client/client.h"
 #include "src/server/sentinel/sentinel_internal.h"
 #include "storages/core/structures/source_state.h"
 
@@ -114,15 +115,20 @@ static void refresh(struct server *server) {
     struct sentinel_topology topology;
     struct sentinel_changes changes;
     enum sentinel_master_state before = sentinel->tracker.state;
+    bool had_predecessor = sentinel_tracker_predecessor(&sentinel->tracker) != NULL;
     sentinel_read_topology(server, &topology);
     sentinel_tracker_update(&sentinel->tracker, &topology, &changes);
     bool pause_ends = service->paused_until_us != 0 && topology.now_us >= service->paused_until_us;
     if (pause_ends) service->paused_until_us = 0;
-    if (changes.count > 0 || sentinel->tracker.state != before || pause_ends)
+    const struct sentinel_node *predecessor = sentinel_tracker_predecessor(&sentinel->tracker);
+    if (changes.count > 0 || sentinel->tracker.state != before || pause_ends ||
+        had_predecessor != (predecessor != NULL))
         for (struct sentinel_client *client = sentinel->clients; client != NULL;
              client = client->next)
             notify(sentinel, client, &changes);
     sentinel_tend_failover(server);
+    if (predecessor != NULL && predecessor->is_self)
+        clients_release_resenders(server, sentinel->tracker.master_since_us);
 
     bool takes_writes =
         sentinel->tracker.state == SENTINEL_MASTER_UP && sentinel->tracker.master_id != 0;

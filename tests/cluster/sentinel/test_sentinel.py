@@ -1,5 +1,6 @@
 """The Sentinel ports of real nodes: discovery and events through failures, authentication and limits."""
 import contextlib
+import errno
 import os
 import select
 import socket
@@ -7,6 +8,7 @@ import ssl
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -76,6 +78,14 @@ def test_discovery(cluster):
                == {"127.0.0.1"}, "the own address is announced again")
 
 
+def count_until_released(client):
+    answered = 0
+    with contextlib.suppress(ConnectionError):
+        while True:
+            answered = client.ask("INCR released")
+    return answered
+
+
 def test_transfer(cluster):
     old = cluster.settled_leader()
     client, subscribers = Connection(old), [subscribe(node) for node in cluster.nodes]
@@ -84,6 +94,26 @@ def test_transfer(cluster):
     for subscriber in subscribers:
         await_event(subscriber, "+switch-master", " ".join([NAME, *address_of(old), *address_of(new)]))
     expect(client.ask("SET stays 1"), "+OK", "the former leader keeps its clients")
+
+
+def test_transfer_releases_go_redis(cluster):
+    """That library closes its busy connections as soon as it learns of a new master, and resends their commands."""
+    old = cluster.settled_leader()
+    idle, blocked, busy, watching, other = clients = [Connection(old) for _ in range(5)]
+    sentinel = Connection(others(cluster, old)[0].sentinel)
+    for connection in [*clients[:-1], sentinel]:
+        expect(connection.ask("CLIENT SETINFO LIB-NAME go-redis(,go1.26)"), "+OK", "the library's name")
+    watching.ask("WATCH watched")
+    blocked.send("BLPOP", "nothing", 0)
+    with ThreadPoolExecutor() as pool:
+        writes = pool.submit(count_until_released, busy)
+        expect(ask(old.sentinel, FAILOVER), "+OK", "SENTINEL FAILOVER")
+        wait_until(lambda: sentinel.ask(WHERE) != address_of(old), "the new master is named")
+        check(idle.ends() and blocked.ends(), "waiting connections are closed")
+        expect(other.ask("GET released"), str(writes.result(PATIENCE_SECONDS)), "the writes that were answered")
+    expect(watching.ask("PING"), "+PONG", "a transaction is not interrupted")
+    with Connection(old) as late:
+        expect([late.ask("CLIENT SETINFO LIB-NAME go-redis"), late.ask("PING")], ["+OK", "+PONG"], "a new connection")
 
 
 def test_partition(cluster):
@@ -117,6 +147,32 @@ def test_shutdown(cluster):
     expect(old.process.wait(PATIENCE_SECONDS), 0, "exit status")
     old.start()
     check(writes - 1 <= int(ask(cluster.settled_leader(), "GET counted") or 0) <= writes, "its writes are kept")
+
+
+def is_refused(address):
+    with socket.socket() as probe:
+        return probe.connect_ex(address) == errno.ECONNREFUSED
+
+
+def abort_once_refused(cluster):
+    """Returns the node, or None if it has ended before the abort, as it may on a busy machine."""
+    old = cluster.settled_leader()
+    with Connection(old) as stopping, Connection(old) as operator:
+        operator.ask("WATCH stays")
+        stopping.send("SHUTDOWN")
+        wait_until(lambda: is_refused(old.address), "the node stops accepting")
+        with contextlib.suppress(ConnectionError):
+            if operator.ask("SHUTDOWN ABORT") == "+OK":
+                return old
+    old.process.wait(PATIENCE_SECONDS)
+    old.start()
+    return None
+
+
+def test_shutdown_closes_the_ports_first(cluster):
+    """A connection that is released after its HELLO would cost the client an error."""
+    old = wait_until(lambda: abort_once_refused(cluster), "a stop is aborted after the ports are closed")
+    expect(ask(old, "PING"), "+PONG", "it accepts again")
 
 
 def test_connections(cluster):

@@ -58,8 +58,10 @@ static bool ends_subscriber(const struct command *command, struct verdict refusa
 
 void reject_refused(struct replica *replica, struct session *session, const struct request *request,
                     struct verdict refusal) {
-    bool is_resent = is_temporary(refusal) && !request->silent &&
-                     proposer_has_orphan(&replica->proposer, replica->config.registry, request);
+    bool is_resent =
+        is_temporary(refusal) && !request->silent &&
+        proposer_has_orphan(&replica->proposer, replica->config.registry, request->command,
+                            request->db, request->args, request->count);
     if (is_resent) refusal.text = UNKNOWN_RESENT;
     replica->statistics.unknown_replies += is_resent;
     replica_observe_refusal(replica, session, request->command);

@@ -5,7 +5,7 @@
 
 #include "base/chunk.h"
 #include "base/hash.h"
-#include "src/replica/state/request_record.h"
+#include "src/replica/state/session.h"
 
 enum {
     ORIGIN_RETRY_US = 200 * 1000,
@@ -189,13 +189,6 @@ void proposer_end_drop(struct proposer *proposer) {
 
 /* --- orphans ---------------------------------------------------------------------------------- */
 
-static uint64_t hash_of(const struct request *request) {
-    uint64_t hash = hash_chain(request->command->id, request->db);
-    for (uint32_t i = 1; i < request->count; i++)
-        hash = hash_bytes(request->args[i], hash);
-    return hash;
-}
-
 static bool can_be_orphan(const struct command *command) {
     return command != NULL && command->place == COMMAND_LOG &&
            (command->flags & COMMAND_SUBSCRIBES) == 0;
@@ -204,12 +197,13 @@ static bool can_be_orphan(const struct command *command) {
 /* 0 unless the record is a write. */
 static uint64_t hash_of_record(const struct command_registry *registry,
                                const struct command_record *record) {
-    const struct command *command = command_by_id(registry, record->id);
-    if (!can_be_orphan(command)) return 0;
-    struct request_args args;
-    struct request request = request_of_record(command, record, request_args_init(&args, record));
-    uint64_t hash = hash_of(&request);
-    request_args_clear(&args);
+    if (!can_be_orphan(command_by_id(registry, record->id))) return 0;
+    uint64_t hash = hash_chain(record->id, record->db);
+    struct bytes argument = bytes_of(record->bytes, 0);
+    for (size_t i = 0; i < record->count; i++) {
+        argument = bytes_of(argument.data + argument.size, load_u32(record->sizes + 4 * i));
+        hash = hash_bytes(argument, hash);
+    }
     return hash;
 }
 
@@ -249,9 +243,13 @@ static bool has_orphan(struct proposer *proposer, const struct command_registry 
 }
 
 bool proposer_has_orphan(struct proposer *proposer, const struct command_registry *registry,
-                         const struct request *request) {
-    return proposer->oldest != NULL && can_be_orphan(request->command) &&
-           has_orphan(proposer, registry, hash_of(request));
+                         const struct command *command, uint8_t db, const struct bytes *args,
+                         uint32_t count) {
+    if (proposer->oldest == NULL || !can_be_orphan(command)) return false;
+    uint64_t hash = hash_chain(command->id, db);
+    for (uint32_t i = 1; i < count; i++)
+        hash = hash_bytes(args[i], hash);
+    return has_orphan(proposer, registry, hash);
 }
 
 bool proposer_has_orphan_record(struct proposer *proposer, const struct command_registry *registry,

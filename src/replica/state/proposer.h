@@ -106,11 +106,10 @@ void proposer_end_drop(struct proposer *proposer);
 /* --- orphans: the writes in flight whose clients have left -------------------------------------
  */
 
-struct request;
-
 /* Whether one has this command, database and arguments. Then its client has probably resent it. */
 bool proposer_has_orphan(struct proposer *proposer, const struct command_registry *registry,
-                         const struct request *request);
+                         const struct command *command, uint8_t db, const struct bytes *args,
+                         uint32_t count);
 bool proposer_has_orphan_record(struct proposer *proposer, const struct command_registry *registry,
                                 const struct command_record *record);
 /* Call it when a write may have become one. */

@@ -125,7 +125,8 @@ void vacancy_prepare(struct membership *cluster, const char *backup, const char 
         progress("Warning: it comes from another cluster (%.*s).", SPAN(description.addresses));
     (void)holder_address(cluster);
     if (fact("memory_bytes") > free_bytes(&cluster->view, cluster->group.shards))
-        fail(formatted("raise maxmemory, or first add an empty shard: %s",
+        fail(formatted("raise maxmemory with CONFIG SET on each data node of a shard, or first add "
+                       "an empty shard: %s",
                        HAMOK("shard", "add", "HOST,...", "--no-rebalance")),
              "no shard has room for these %lld MB", megabytes(fact("memory_bytes")));
 }

@@ -249,6 +249,46 @@ def test_lost_shard_from_a_backup():
         check(f"{LOW}sum" in str(node.do("TS.INFO", f"{LOW}raw")), "the compaction rule")
 
 
+def leave_room(node, size):
+    with Connection(node) as client:
+        expect(client.do("CONFIG", "SET", "maxmemory", client.counted_memory() + size), "+OK", "maxmemory")
+
+
+def fill_high_slots(node):
+    """With 16 MB."""
+    keys = [key for key in map(str, range(4000)) if shards.key_slot(key) > 8191][:1600]
+    with Connection(node) as client:
+        expect(pipeline(client, [["SET", key, "x" * 10000] for key in keys]), ["+OK"] * 1600, "the keys")
+
+
+@pytest.mark.long
+def test_removal_without_room():
+    with sharded([1, 1]) as ((kept,), (leaving,)):
+        admin, words = Admin.of([kept]), ("shard", "remove", name(leaving), "--yes")
+        fill_high_slots(leaving)
+        succeed(admin, "set", "maxmemory-policy", "allkeys-lru")
+        leave_room(kept, 4000000)
+        refuse(admin, "accept the loss with --evict", *words)
+        expect(kept.do("DBSIZE") + leaving.do("DBSIZE"), 1600, "the keys after a refusal")
+        check("has evicted" in succeed(admin, *words, "--evict"), "the report")
+        check(0 < kept.do("DBSIZE") < 1600, "the keys that fit are left")
+
+
+@pytest.mark.long
+def test_lost_shard_without_room():
+    with sharded([1, 1]) as ((kept,), (lost,)):
+        admin = Admin.of([kept])
+        fill_high_slots(lost)
+        words = "shard", "remove", name(lost), "--lost", "--from", back_up(admin), "--yes"
+        lose([lost])
+        leave_room(kept, 4000000)
+        refuse(admin, "raise maxmemory with CONFIG SET", *words)
+        check("cluster_shards:2" in kept.do("INFO", "cluster"), "nothing has changed")
+        expect(kept.do("CONFIG", "SET", "maxmemory", 0), "+OK", "the remedy")
+        succeed(admin, *words)
+        expect(kept.do("DBSIZE"), 1600, "the keys")
+
+
 def test_lost_shard_without_a_backup():
     with sharded([1, 3]) as (kept, lost):
         (node,), admin = kept, Admin.of(kept)

@@ -12,6 +12,7 @@ from harness.examples import Section, Step
 from harness.waits import await_fact, wait_until
 from package import rescue
 from package.sites import ENVIRONMENT, Site
+from package.writer import TLS, Writer
 
 pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, pytest.mark.isolated("installed")]
 
@@ -27,24 +28,7 @@ OLD_CLIENT = """import redis
 sentinel = redis.Sentinel([(f"{name}.example", 26379) for name in "bca"], socket_timeout=5)
 print(sentinel.master_for("mymaster", password="PASSWORD").incr("visits"))
 """
-# Adds numbers to sets as the user worker until Redis refuses, and prints those that were acknowledged.
-WRITER = """import itertools, sys, time, redis
-client = getattr(redis, sys.argv[1])(host="r.example", port=6379, username="worker", password="WORK")
-try:
-    for number in itertools.count():
-        client.sadd(f"set{number % 20}", number)
-        print(number, flush=True)
-        time.sleep(0.005)
-except redis.ResponseError as error:
-    assert "NOREPLICAS" in str(error)
-"""
-# Counts the acknowledged numbers that the cluster lacks.
-CHECKER = """import sys, redis
-client = getattr(redis, sys.argv[1])(host="a.example", port=int(sys.argv[2]), username="worker", password="WORK",
-                                     ssl=True, ssl_ca_certs="hamok-setup/ca.crt")
-found = {int(number) for index in range(20) for number in client.smembers(f"set{index}")}
-print(len(set(map(int, open("acknowledged"))) - found))
-"""
+WORKER = {"username": "worker", "password": "WORK"}
 OWN_LINES = "user worker on >WORK ~set* +@all -@admin\nnotify-keyspace-events Ex\nmaxmemory-policy volatile-lru\n"
 
 
@@ -210,26 +194,27 @@ def test_sentinel_on_the_same_machines(prepared):
 
 
 def start_writer(site, client):
-    system = site.machines["a"].system
-    system.write("session/writer.py", WRITER)
-    system.write("session/checker.py", CHECKER)
-    system.write("session/acknowledged", "")
-    writer = subprocess.Popen(site.arguments(site.machines["a"], f"exec python3 writer.py {client} >acknowledged"),
-                              env=ENVIRONMENT)
-    scope.on_exit(writer.kill)
-    await_fact(lambda: system.read("session/acknowledged"), "the writer works")
+    writer = Writer(site, (client, {"host": "r.example", "port": 6379, **WORKER}))
+    writer.await_writes()
     return writer
 
 
-def find_leader(site, member):
-    """None during an election."""
-    _, output = site.execute(site.machines["a"], f"env -u REDISCLI_AUTH hamok status --json -h {member}.example")
-    return next((node["machine"][0] for node in json.loads(output)["nodes"] if node["role"] == "leader"), None)
+def stop_refused(writer):
+    await_fact(writer.errors, "Redis refuses the writer")
+    writer.stop()
+    expect([error for error in writer.errors() if "NOREPLICAS" not in error], [], "the writer's other errors")
 
 
-def cut_over_without_leader(site, step, member):
-    """Kills the leader of that member's group as soon as Redis is fenced, and repeats the command after its return."""
-    leader, source = wait_until(lambda: find_leader(site, member), "a leader"), site.machines["r"]
+def find_leader(site, group):
+    """`group` has the names of its members. None during an election."""
+    _, output = site.execute(site.machines["a"], f"env -u REDISCLI_AUTH hamok status --json -h {group[0]}.example")
+    leaders = [node["machine"][0] for node in json.loads(output)["nodes"] if node["role"] == "leader"]
+    return next((name for name in leaders if name in group), None)
+
+
+def cut_over_without_leader(site, step, group):
+    """Kills the leader of that group as soon as Redis is fenced, and repeats the command after its return."""
+    leader, source = wait_until(lambda: find_leader(site, group), "a leader"), site.machines["r"]
     with concurrent.futures.ThreadPoolExecutor() as pool:
         first = pool.submit(site.execute, site.machines["a"], step.command)
         await_fact(lambda: first.done() or "1000000" in source.ask("-a", "PASSWORD", "CONFIG", "GET", "min-r*"),
@@ -253,7 +238,8 @@ def expect_stored(site, names, *lines):
         site.expect(name, "! grep -rl PASSWORD /etc/hamok/hamok.conf /var/lib/hamok", "")
         for line in ("user worker ", "notify-keyspace-events xE", "maxmemory-policy volatile-lru", *lines):
             check(f"\n{line}" in site.machines[name].system.read("etc/hamok/hamok.conf"), f"{name} has stored {line}")
-    site.expect("a", "hamok backup /backup >/dev/null; ! grep -rlw PASSWORD /session /backup", "")
+    site.expect("a", "hamok backup /backup", "...")
+    site.expect("a", "! grep -rlw PASSWORD /session /backup", "")
 
 
 @pytest.mark.long
@@ -266,11 +252,11 @@ def test_sentinel_under_load(prepared):
     site.run([init])
     start_printed(site)
     site.run(steps)
-    cut_over_without_leader(site, cut_over, "a")
-    check(writer.wait() == 0, "Redis has refused the writer")
+    cut_over_without_leader(site, cut_over, "abc")
+    stop_refused(writer)
     site.exports.clear()
     restart_all(site, "abc")
-    site.expect("a", "python3 checker.py Redis 6379", "0")
+    writer.expect_no_loss(("Redis", {"host": "a.example", **WORKER, **TLS}))
     expect_stored(site, "abc")
 
 
@@ -298,13 +284,15 @@ def test_redis_cluster_under_load(prepared):
         site.kill(name)
     for name in "def":
         site.systemctl(site.machines[name], ["start", "--no-block", "hamok-server"])
-    cut_over_without_leader(site, *Section(MIGRATE_CLUSTER, "Cut over").steps(), "d")
-    check(writer.wait() == 0, "Redis has refused the writer")
+    cut_over_without_leader(site, *Section(MIGRATE_CLUSTER, "Cut over").steps(), "def")
+    stop_refused(writer)
     site.exports.clear()
     restart_all(site, "abcdef")
-    site.expect("a", "python3 checker.py RedisCluster 6380", "0")
+    cluster = "RedisCluster", {"host": "a.example", "port": 6380, **WORKER, **TLS}
+    writer.expect_no_loss(cluster)
     expect_stored(site, "abcdef", "cluster-enabled yes", "cluster-meet ")
     site.expect("a", "hamok rebalance", "...")
     site.kill("e")
     run_with_second_terminal(site, [Step(None, "hamok add g.example --replace e.example --yes", "...")])
-    site.expect("a", "hamok status --wait healthy >/dev/null; python3 checker.py RedisCluster 6380", "0")
+    site.expect("a", "hamok status --wait healthy", "...")
+    writer.expect_no_loss(cluster)

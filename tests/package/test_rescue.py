@@ -1,31 +1,15 @@
 """hamok go-back and hamok recover with the package and TLS, under failures."""
-import subprocess
-
 import pytest
 
-from harness import scope
 from harness.checks import check
 from harness.examples import Step
 from harness.waits import await_fact
 from package import rescue
-from package.sites import ENVIRONMENT, Site
+from package.sites import Site
 from package.test_move_from_redis import REDIS, read_steps, run_printed, start_primary
+from package.writer import Writer, as_app
 
 pytestmark = [pytest.mark.long, pytest.mark.no_sanitizers, pytest.mark.isolated("installed")]
-
-# It turns to the next server after any error, and notes each acknowledged number.
-WRITER = """import itertools, time, redis
-login = dict(username="app", password=open("hamok-setup/app-password").read().strip(), socket_timeout=5)
-servers = [redis.Redis(f"{name}.example", ssl=True, ssl_ca_certs="hamok-setup/ca.crt", **login) for name in "abc"]
-servers.append(redis.Redis("r.example", **login))
-for number in itertools.count():
-    try:
-        servers[0].sadd("numbers", number)
-        print(number, servers[0].connection_pool.connection_kwargs["host"], flush=True)
-    except redis.RedisError:
-        servers.append(servers.pop(0))
-    time.sleep(0.002)
-"""
 
 
 def set_up(site, arguments):
@@ -43,20 +27,12 @@ def test_go_back_while_the_leader_dies(prepared):
     set_up(site, "a.example b.example c.example")
     site.expect("a", "hamok leader b.example", "b.example is the leader")
     site.expect("a", """hamok cli EVAL "for i = 1, 200000 do redis.call('SET', i, i) end" 0""", "(nil)")
-    system = site.machines["a"].system
-    system.write("session/writer.py", WRITER)
-    system.write("session/written", "")
-    with subprocess.Popen(site.arguments(site.machines["a"], "exec python3 writer.py >written"),
-                          env=ENVIRONMENT) as writer:
-        scope.on_exit(writer.kill)
-        try:
-            await_fact(lambda: "a.example" in system.read("session/written"), "the writer works")
-            rescue.go_back(site, lambda: site.kill("b"))
-            await_fact(lambda: "r.example" in system.read("session/written"), "the writer uses Redis")
-        finally:
-            writer.kill()
-    site.expect("a", f"{REDIS} -h r.example --raw SMEMBERS numbers | sort >stored; "
-                     "cut -d ' ' -f 1 written | sort | comm -23 - stored", "")
+    writer = Writer(site, *(as_app(site, name) for name in "abc"), as_app(site, "r", {}))
+    writer.await_writes()
+    rescue.go_back(site, lambda: site.kill("b"))
+    writer.await_writes(server=3)
+    writer.stop()
+    writer.expect_no_loss(as_app(site, "r", {}))
     site.expect("r", "! grep -E 'hamok|^replicaof|^masterauth|^min-replicas-to-write [1-9]' /etc/redis/*.conf", "")
     site.expect("a", "hamok cli --raw ACL USERS", "admin\napp\ndefault")
     site.expect("b", "systemctl start hamok-server", "")
@@ -67,10 +43,14 @@ def test_go_back_while_the_leader_dies(prepared):
 def test_recover_from_a_witness(prepared):
     site = Site(prepared, "abc")
     set_up(site, "a.example b.example --witness c.example")
+    writer = Writer(site, *(as_app(site, name) for name in "abc"))
     site.kill("b")
     site.expect("a", "hamok cli -h a.example SET greeting hello", "OK")
+    writer.await_writes()
     site.kill("a")
     rescue.recover(site, "c")
+    writer.await_writes(server=2)
+    writer.expect_no_loss(as_app(site, "c"))  # Without b, every write has needed the witness.
     site.expect("a", "hamok cli GET greeting; hamok cli --user app GET greeting", '"hello"\n"hello"')
     site.expect("c", "systemctl restart hamok-server", "")
     site.expect("a", "hamok status", "...")

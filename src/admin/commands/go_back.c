@@ -218,12 +218,12 @@ static void open_replicas(struct bytes info) {
     }
 }
 
-/* Without `replicaof`, a node that last started with that line would take its removal for an edit,
- * and end the following. CONFIG STORE also removes the directives that need cluster mode. */
+/* CONFIG STORE also removes the directives that need cluster mode. */
 static void store_settings(void) {
     for (struct remote *node = move->nodes; node < move->nodes + move->node_count; node++) {
         if (!remote_refresh(node) || text_field(node->info, "config_file").size == 0) continue;
-        if (remote_call(node, WORDS("CONFIG", "STORE", "cluster-enabled", "replicaof")) == NULL)
+        const char *replicaof = move->view.nodes[0].is_memory_only ? "replicaof" : NULL;
+        if (remote_call(node, WORDS("CONFIG", "STORE", "cluster-enabled", replicaof)) == NULL)
             progress("Note: %s has not stored its settings: %s", remote_name(node), node->error);
     }
     for (const char *const *name = WORDS("cluster-meet", "cluster-slots", "cluster-enabled");

@@ -164,6 +164,7 @@ static void carry_out(struct server *server, struct startup_actions *actions) {
         buffer_append_bytes(&driver->noted_source, CONFIG_BYTES(&server->config, REPLICAOF));
         after_sync_begin(&driver->source_note, server->replica);
     }
+    if (actions->renews_source) last_run_renew_source(server);
     if (actions->removes_plan) after_sync_begin(&driver->plan_removal, server->replica);
     driver->record.is_stale |= actions->writes_record;
     /* If the password is gone, protected mode now applies to the clients that have waited. */
@@ -270,6 +271,7 @@ bool startup_driver_begin(struct server *server, struct buffer *error) {
         .has_initial_data = identity->initial != 0,
         .own_plan = bootstrap_own_plan(server),
         .previous_source = last_run_source(server),
+        .source_epoch = last_run_source_epoch(server),
     };
     memcpy(directory.uuid, identity->node, sizeof(directory.uuid));
     memcpy(directory.cluster, identity->cluster, sizeof(directory.cluster));

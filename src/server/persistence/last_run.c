@@ -24,6 +24,7 @@
 #include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/logged_changes.h"
 #include "storages/core/command/restrictions.h"
+#include "storages/core/structures/source_state.h"
 
 enum field {
     FIELD_DUMP, /* struct input.contents */
@@ -45,6 +46,7 @@ struct last_run {
     uint64_t fields[FIELD_COUNT];
     char dump_name[FILE_PATH_SIZE]; /* as at start-up: the next start forgets a CONFIG SET */
     struct buffer source;           /* with a final zero byte */
+    uint64_t source_epoch;          /* see last_run_source_epoch() */
     struct instance instance;       /* of the last run */
     uint64_t imported_aof;          /* its contents at the import; 0: none, or not known */
     uint8_t restrictions;           /* of REPLICAOF NO ONE; stored as their number */
@@ -248,6 +250,7 @@ static void set_source(struct last_run *run, struct bytes source) {
     run->source.size = 0;
     buffer_append_bytes(&run->source, source);
     buffer_append_byte(&run->source, '\0');
+    run->source_epoch = 0;
 }
 
 static bool load(struct last_run *run) {
@@ -270,6 +273,8 @@ static bool load(struct last_run *run) {
     if (config_next_line(&rest, &line))
         snprintf(last->aof, sizeof(last->aof), "%.*s", (int)line.size, line.data);
     if (!config_next_line(&rest, &line) || !number_parse_u64(line, &run->release)) run->release = 0;
+    if (!config_next_line(&rest, &line) || !number_parse_u64(line, &run->source_epoch))
+        run->source_epoch = 0;
     return true;
 }
 
@@ -282,7 +287,7 @@ static void store(struct server *server) {
         buffer_append_format(&text, "%" PRIu64 "\n", run->fields[field]);
     buffer_append_format(&text, "%s\n%s\n%s\n%" PRIu64 "\n%d\n", run->source.data, own.dump,
                          own.address, run->imported_aof, __builtin_popcount(run->restrictions));
-    buffer_append_format(&text, "%s\n%d\n", own.aof, LEVEL_NEWEST);
+    buffer_append_format(&text, "%s\n%d\n%" PRIu64 "\n", own.aof, LEVEL_NEWEST, run->source_epoch);
     bool is_stored =
         bytes_equal(buffer_bytes(&text), buffer_bytes(&run->stored)) ||
         durable_file_replace(LAST_RUN_NAME, buffer_bytes(&text), LAST_RUN_NAME ".new", 0600);
@@ -392,9 +397,20 @@ const char *last_run_source(const struct server *server) {
     return server->last_run->source.data;
 }
 
+uint64_t last_run_source_epoch(const struct server *server) {
+    return server->last_run->source_epoch;
+}
+
+void last_run_renew_source(struct server *server) {
+    struct last_run *run = server->last_run;
+    if (run->source.data[0] != '\0')
+        run->source_epoch = storages_source(replica_storages(server->replica))->generation + 1;
+    store(server);
+}
+
 void last_run_note_source(struct server *server, struct bytes source) {
     set_source(server->last_run, source);
-    store(server);
+    last_run_renew_source(server);
 }
 
 void last_run_restrict(struct server *server, uint8_t restrictions) {

@@ -42,6 +42,10 @@ void last_run_warn_of_aof(const struct server *server);
 /* The value of `replicaof` that was last acted on; empty if there was none. */
 const char *last_run_source(const struct server *server);
 void last_run_note_source(struct server *server, struct bytes source);
+/* The generation of the cluster's source, plus 1, when that value was last noted or renewed; 0:
+ * unknown. */
+uint64_t last_run_source_epoch(const struct server *server);
+void last_run_renew_source(struct server *server);
 
 /* Sets the restrictions of REPLICAOF NO ONE. They outlast a restart, because an operator who takes
  * the node for detached may restart it before the cleanup. */

@@ -33,7 +33,22 @@ static bool follows_source(const struct step *step, const char *directive) {
            source_has_address(storages_source(step->storages), address);
 }
 
+/* The line may have been removed after a cut-over, and a command may name its address again. */
+static bool follows_previous_line(const struct step *step) {
+    const struct startup_directory *directory = &step->startup->directory;
+    return follows_source(step, directory->previous_source) &&
+           (directory->source_epoch == 0 ||
+            directory->source_epoch == storages_source(step->storages)->generation + 1);
+}
+
+void first_source_caught_up(const struct step *step) {
+    const struct startup *startup = step->startup;
+    step->actions->renews_source |= !startup->status.awaits_source && !startup->is_source_dropped &&
+                                    source_directive(step)[0] != '\0';
+}
+
 static void close_source(const struct step *step) {
+    step->actions->renews_source = !step->startup->is_source_edited;
     step->actions->records_source = step->startup->is_source_edited;
     step->startup->is_source_edited = step->startup->status.awaits_source = false;
 }
@@ -67,8 +82,7 @@ void first_source_propose(const struct step *step) {
     bool is_removed = directive[0] == '\0';
     step->actions->checks_source = !is_removed && step->facts->source_owner == SOURCE_IS_UNCHECKED;
     if (step->actions->checks_source) return;
-    if (is_removed ? !follows_source(step, startup->directory.previous_source)
-                   : step->facts->source_owner == SOURCE_IS_MEMBER) {
+    if (is_removed ? !follows_previous_line(step) : step->facts->source_owner == SOURCE_IS_MEMBER) {
         close_source(step);
         return;
     }

@@ -243,6 +243,7 @@ static void advance_phase(const struct step *step) {
         !startup->status.awaits_users &&
         (has_settled(step) || facts->now_us - startup->served_us >= starting_max_us)) {
         edits_prepare(step);
+        first_source_caught_up(step);
         startup->phase = PHASE_APPLYING;
     }
     if (startup->phase == PHASE_APPLYING && are_edits_done(step)) {

@@ -196,6 +196,7 @@ void first_users_done(const struct step *step, struct bytes reply);
 /* --- first_source.c --------------------------------------------------------------------------- */
 
 void first_source_begin(const struct step *step);
+void first_source_caught_up(const struct step *step);
 void first_source_propose(const struct step *step);
 void first_source_done(const struct step *step, struct bytes reply);
 /* Changes when the cluster begins or ceases to follow a source. */

@@ -57,6 +57,7 @@ struct startup_directory {
     bool has_initial_data;
     const struct bootstrap_plan *own_plan; /* borrowed */
     const char *previous_source;           /* replicaof at the previous start; borrowed */
+    uint64_t source_epoch;                 /* last_run_source_epoch() */
     bool has_record;                       /* there is a file `configured` */
     struct bytes record;
     /* Releases without that file have tracked only requirepass: whether it is new, and the digest
@@ -97,6 +98,7 @@ struct startup_actions {
     bool removes_plan;
     bool checks_source; /* for startup_facts.source_owner */
     bool records_source;
+    bool renews_source;  /* the recorded directive stands for the cluster's present source */
     bool polls_join;     /* for `cluster-meet` */
     bool reviews_logins; /* of the clients that have shown no credentials */
     bool opens;          /* waiting commands may run now */

@@ -647,6 +647,26 @@ def test_source_is_followed_until_all_drop_it():
         check(not any("edit cancelled" in log(node) for node in members), "no node reports a refusal")
 
 
+@pytest.mark.parametrize("count, removal", [(1, "CONFIG STORE replicaof"), (1, None),
+                                            pytest.param(3, "CONFIG REWRITE", marks=pytest.mark.long)])
+def test_removed_source_does_not_undo_a_later_command(count, removal):
+    with nodes.RedisServer("repl-diskless-sync-delay 0") as source, \
+            cluster(count, "replicaof %s %d" % source.address) as members:
+        await_fact(lambda: "master_link_status:up" in do(members[0], "INFO replication"), "the cluster follows")
+        expect(do(members[0], "REPLICAOF NO ONE"), "+OK", "the cut-over")
+        for node in members:
+            do(node, "RAFT BARRIER")
+            if removal is None:
+                write(node)
+            else:
+                expect(do(node, removal), "+OK", "the line is removed")
+        expect(do(members[0], "REPLICAOF %s %d DISCARD" % source.address), "+OK", "the cluster follows again")
+        await_fact(lambda: "master_link_status:up" in do(members[0], "INFO replication"), "it is in sync")
+        for node in members:
+            restart(node)
+            check(not is_open(node) and "Configuration edit" not in log(node), log(node))
+
+
 def test_removal_waits_for_all_shards():
     groups = shards.Shards(build.SERVER, [1, 1])
     for (node,) in groups.groups:

@@ -295,6 +295,23 @@ def test_interruptions(reference):
 
 
 @pytest.mark.long
+def test_abort_removes_the_password(reference):
+    with RedisCluster(2, 0, reference, "old") as source, new_groups([1, 1]) as groups, \
+            Operator(SOURCE_AUTH="old") as operator:
+        operator.succeeds(*follow(source, groups))
+        operator.start_until(f"{address(groups[1][0])} REPLICAOF NO", "cut-over", "--skip-users").kill()
+        groups[0][0].kill()
+        output = operator.succeeds("abort")
+        check(f"{address(groups[0][0])} may still have the source's password" in output, output)
+        expect(shards.do(groups[1][0], "CONFIG", "GET", "masterauth")[1], "", "the password of the running group")
+        expect(write_to_each(source, "back"), ["+OK"] * 2, "the source")
+        groups[0].restart()
+        groups[0].do("CONFIG", "SET", "masterauth", "old")
+        check("password" not in operator.succeeds("abort"), "a repetition")
+        expect(groups[0].do("CONFIG", "GET", "masterauth")[1], "", "the password of the other group")
+
+
+@pytest.mark.long
 def test_failover_during_the_pause(reference):
     with RedisCluster(3, 1, reference) as source, new_groups([1, 1, 1]) as groups, Operator() as operator:
         operator.succeeds(*follow(source, groups))

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "src/admin/core/survivors.h"
 #include "src/admin/core/text.h"
 
 enum { SEVERITY_UNKNOWN = HEALTH_SEVERITY_COUNT, SEVERITY_SPLIT, COMMAND_WORDS_MAX = 16 };
@@ -85,19 +86,22 @@ static int outage_severity(const struct view *view, const struct shard *shard) {
 
 static struct census take_census(const struct view *view, const struct shard *shard) {
     const struct node *nodes = &view->nodes[shard->first], *end = nodes + shard->count;
-    int voters = 0, working = 0, working_data = 0, down = 0;
+    int voters = 0, working = 0, working_data = 0, down = 0, empty = 0;
     for (const struct node *node = nodes; node < end; node++) {
         if (!node->is_voter) continue;
         voters++;
         working += works(node);
         working_data += works(node) && !node->is_witness;
         down += node->state == NODE_DOWN;
+        empty += node->state != NODE_DOWN && survivors_runs_empty(view, &node->address);
     }
+    /* If no member with data runs, the group may be bootstrapping. */
+    int missing = down + (!shard->serves && down + empty < voters ? empty : 0);
     int spare = working - (voters / 2 + 1);
     return (struct census){.shard = shard,
                            .nodes = nodes,
                            .end = end,
-                           .lacks_quorum = down > 0 && 2 * down >= voters,
+                           .lacks_quorum = down > 0 && 2 * missing >= voters,
                            .tolerated = spare < working_data - 1 ? spare : working_data - 1,
                            .outage = outage_severity(view, shard)};
 }

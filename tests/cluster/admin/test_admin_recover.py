@@ -125,6 +125,8 @@ def test_set_up_with_a_lost_machine_and_a_lost_volume():
     setup.start("b.example")
     await_fact(lambda: re.search(r"a.example .* not ready .*\nb.example .* empty ", setup.run("status").stdout),
                "the survivor has loaded, and the empty node runs")
+    output = run(setup, 2, "there is no quorum, because c.example is down", "status")
+    check("hamok recover" in output and "hamok add" not in output, output)
     recovery = Recovery(setup)
     recovery.process.kill()
     a.kill()

@@ -46,19 +46,42 @@ static struct bytes read_users(struct remote *server) {
     return bytes_of_text(list);
 }
 
+/* The commands that every Redis with ACLs has. */
+static const char common_commands[] =
+    "append asking bgrewriteaof bgsave bitcount bitfield bitop bitpos blpop brpop brpoplpush "
+    "bzpopmax bzpopmin client cluster config dbsize debug decr decrby del discard dump echo eval "
+    "evalsha exec exists expire expireat flushall flushdb geoadd geodist geohash geopos georadius "
+    "georadius_ro georadiusbymember georadiusbymember_ro get getbit getrange getset hdel hexists "
+    "hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hscan hset hsetnx hstrlen hvals "
+    "incr incrby incrbyfloat keys lastsave latency lindex linsert llen lolwut lpop lpos lpush "
+    "lpushx lrange lrem lset ltrim memory mget migrate module monitor move mset msetnx multi "
+    "object persist pexpire pexpireat pfadd pfcount pfdebug pfmerge pfselftest ping psetex "
+    "psubscribe psync pttl publish pubsub punsubscribe randomkey readonly readwrite rename "
+    "renamenx replconf replicaof restore restore-asking role rpop rpoplpush rpush rpushx sadd "
+    "save scan scard script sdiff sdiffstore select set setbit setex setnx setrange shutdown "
+    "sinter sinterstore sismember slaveof slowlog smembers smove sort spop srandmember srem sscan "
+    "strlen subscribe substr sunion sunionstore swapdb sync time touch ttl type unlink "
+    "unsubscribe unwatch wait watch xack xadd xclaim xdel xgroup xinfo xlen xpending xrange xread "
+    "xreadgroup xrevrange xsetid xtrim zadd zcard zcount zincrby zinterstore zlexcount zpopmax "
+    "zpopmin zrange zrangebylex zrangebyscore zrank zrem zremrangebylex zremrangebyrank "
+    "zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunionstore";
+
 /* Rules, each after a space, for the commands that Redis hides with rename-command. Without them, a
  * user with +@all would gain those commands. NULL on failure. */
 static const char *read_denials(struct remote *redis) {
-    const char *const *words =
-        WORDS("COMMAND", "INFO", "bgrewriteaof", "bgsave", "config", "debug", "del", "eval",
-              "evalsha", "flushall", "flushdb", "keys", "migrate", "monitor", "rename", "replicaof",
-              "save", "script", "shutdown", "slaveof", "swapdb");
+    struct buffer list = {0};
+    add_word(&list, "COMMAND");
+    add_word(&list, "INFO");
+    for (struct bytes rest = bytes_of_text(common_commands), name; text_split(&rest, ' ', &name);)
+        add_word(&list, formatted("%.*s", SPAN(name)));
+    add_word(&list, NULL);
+    const char *const *words = words_of(&list);
     const redisReply *reply = remote_call(redis, words);
-    if (reply == NULL) return NULL;
-    const char *denials = "";
-    for (size_t i = 0; i < reply->elements && words[2 + i] != NULL; i++)
+    const char *denials = reply == NULL ? NULL : "";
+    for (size_t i = 0; reply != NULL && i < reply->elements && words[2 + i] != NULL; i++)
         if (reply->element[i]->type == REDIS_REPLY_NIL)
             denials = formatted("%s -%s", denials, words[2 + i]);
+    buffer_clear(&list);
     return denials;
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "src/admin/core/text.h"
+#include "src/admin/files.h"
 #include "src/admin/rewrite.h"
 #include "src/admin/setup.h"
 #include "src/admin/survey.h"
@@ -131,6 +132,11 @@ const char *move_record_path(const struct move *move) {
     const struct address *source = &move->redis.endpoint.address;
     if (access(directory, R_OK | W_OK | X_OK) != 0) return NULL;
     return formatted("%s/followed-%s-%u.txt", directory, source->host, source->port);
+}
+
+void move_record(const struct move *move, struct bytes info) {
+    const char *record = move_record_path(move);
+    if (record != NULL) file_replace(record, info);
 }
 
 static void note_signal(int number) {

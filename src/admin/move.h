@@ -45,9 +45,10 @@ const char *move_command(const char *const *words);
 const char *move_promotion(bool is_forced);
 /* Where we reach the replica in a line slaveN of Redis's INFO. */
 bool move_replica_address(const struct move *move, struct bytes line, struct address *address);
-/* The file in which `follow` leaves the INFO of a Redis with Sentinels, for its list of replicas.
+/* The file in which `follow` and `go-back` leave the INFO of Redis, for its list of replicas.
  * NULL if the directory is not writable. */
 const char *move_record_path(const struct move *move);
+void move_record(const struct move *move, struct bytes info);
 /* From now on, SIGINT and the like end the program through exit(), in move_observe(). */
 void move_catch_signals(void);
 /* Makes node->info current, and waits for an election or a promotion that is running. */

@@ -4,7 +4,6 @@
 #include "src/admin/commands/compare.h"
 #include "src/admin/commands/cut_over.h"
 #include "src/admin/core/text.h"
-#include "src/admin/files.h"
 #include "src/admin/redis_url.h"
 #include "src/admin/rewrite.h"
 #include "src/admin/terminal.h"
@@ -91,8 +90,8 @@ static void start(const struct invocation *invocation, struct move *move, bool d
 }
 
 static void note_sentinels(struct move *move) {
-    const char *hosts = remote_sentinels(&move->redis), *record = move_record_path(move);
-    if (record != NULL) file_replace(record, move->redis.info);
+    const char *hosts = remote_sentinels(&move->redis);
+    move_record(move, move->redis.info);
     if (hosts == NULL || hosts[0] == '\0') return;
     progress("If the Sentinels fail over, repeat this command. Before the cut-over, give your "
              "clients Hamok's Sentinel ports, and stop the old Sentinels on%s.",

@@ -257,6 +257,7 @@ static void finish(void) {
     ask_cluster(WORDS("ACL", "DELUSER", BACK_USER));
     release_feeder();
     open_replicas(first_info);
+    move_record(move, first_info);
     await_save();
     progress("Point your applications at Redis, and Sentinel clients at Redis's own Sentinels. The "
              "cluster follows it until you stop the nodes. To switch back, run: %s",

@@ -77,6 +77,7 @@ def test_newest_of_two_survivors():
         await_fact(lambda: b"raft_state:up" in stale.ask("INFO raft"), "the stale survivor has loaded")
         recovery = Recovery(admin)
         check(newest.directory in recovery.step and "will be lost" in recovery.output, recovery.output)
+        check("Power off the members" in recovery.output, recovery.output)
         newest.kill()
         check("Recovered" in recovery.run_step() and "recovered already" in recovery.run_step(), "a repetition")
         newest.start()

@@ -148,7 +148,7 @@ def move_in(admin, has_tls):
     """Redis has no TLS, so only without it can the application use Hamok's Sentinel ports before the cut-over."""
     screen = admin.type(f"SOURCE_AUTH={REDIS_PASSWORD} hamok follow redis://r.example:26379")
     check("must accept their login and their TLS" in screen, "it names that condition")
-    cut_over = printed(r"run: (hamok .*)", screen)
+    cut_over = printed(r"Next: (hamok .*)", screen)
     if not has_tls:
         rules = ["on", ">" + admin.shell("cat hamok-setup/app-password"), "~*", "&*", "+@all"]
         expect(admin.machines["r"].ask("--no-auth-warning", "-a", REDIS_PASSWORD, "ACL", "SETUSER", "app", *rules),

@@ -5,6 +5,7 @@
 
 #include "base/chunk.h"
 #include "base/hash.h"
+#include "base/sort.h"
 #include "src/replica/state/session.h"
 
 enum {
@@ -235,7 +236,8 @@ static bool has_orphan(struct proposer *proposer, const struct command_registry 
         for (const struct batch *batch = proposer->oldest; batch != NULL; batch = batch->next)
             add_orphans(orphans, registry, batch);
         if (orphans->size > 0)
-            qsort(orphans->data, orphans->size / sizeof(hash), sizeof(hash), compare_hashes);
+            sort_least(orphans->data, orphans->size / sizeof(hash), sizeof(hash),
+                       orphans->size / sizeof(hash), compare_hashes);
         proposer->knows_orphans = true;
     }
     return orphans->size > 0 && bsearch(&hash, orphans->data, orphans->size / sizeof(hash),

@@ -135,10 +135,12 @@ const char *membership_meet(const struct view *view, const struct machine *joini
     return keep(&list);
 }
 
+/* A node keeps the value until its restart, even if cluster mode has been turned off. */
 bool membership_has_meet(const struct membership *cluster) {
     const struct node *node = find_contact(&cluster->group);
     return cluster->view.shard_count > 1 ||
-           (node != NULL && request_has(&cluster->target, node, "cluster-meet"));
+           (node != NULL && request_has(&cluster->target, node, "cluster-meet") &&
+            request_is_in_cluster_mode(&cluster->target, node));
 }
 
 /* An edited `cluster-meet` line may be overwritten, because the new one has all data nodes. */

@@ -114,7 +114,7 @@ static void note_differences(struct move *move) {
     }
     if (move->redis.endpoint.password == NULL && move->target->password != NULL)
         progress("Warning: Redis needs no password, so every client that reaches it gets the data");
-    if (strcmp(setting(move->node, "cluster-enabled"), "yes") == 0)
+    if (remote_is_in_cluster_mode(move->node))
         progress("Cluster mode will be turned off. Redis does not serve cluster clients either.");
 }
 

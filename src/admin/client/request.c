@@ -124,3 +124,15 @@ bool request_has(const struct target *target, const struct node *node, const cha
     const char *value = request_setting(target, node, name);
     return value != NULL && value[0] != '\0';
 }
+
+static bool shows_cluster_mode(const redisReply *info) {
+    return info != NULL && text_is(text_field(bytes_of(info->str, info->len), "cluster_mode"), "1");
+}
+
+bool remote_is_in_cluster_mode(struct remote *remote) {
+    return shows_cluster_mode(remote_call(remote, WORDS("INFO", "standalone")));
+}
+
+bool request_is_in_cluster_mode(const struct target *target, const struct node *node) {
+    return shows_cluster_mode(request(target, node, WORDS("INFO", "standalone")));
+}

@@ -58,3 +58,7 @@ const redisReply *request(const struct target *target, const struct node *node,
 const char *request_setting(const struct target *target, const struct node *node, const char *name);
 /* Whether that value is not empty. */
 bool request_has(const struct target *target, const struct node *node, const char *name);
+
+/* On a standalone port, CONFIG GET cluster-enabled always replies "no". */
+bool remote_is_in_cluster_mode(struct remote *remote);
+bool request_is_in_cluster_mode(const struct target *target, const struct node *node);

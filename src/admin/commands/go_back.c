@@ -126,7 +126,7 @@ static bool begin_switch(void) {
     if (has_skipped_commands())
         fail("read its log, and use a server that has those commands",
              "%s has failed to run commands of the cluster", remote_name(redis));
-    if (strcmp(remote_setting(move->node, "cluster-enabled") ?: "", "yes") == 0) {
+    if (remote_is_in_cluster_mode(move->node)) {
         was_cluster_mode = true;
         ask_cluster(WORDS("CONFIG", "SET", "cluster-enabled", "no"));
     }

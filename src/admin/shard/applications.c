@@ -149,14 +149,8 @@ static void enable_cluster_mode(const struct membership *cluster) {
     set_everywhere(&cluster->target, WORDS("cluster-enabled", "yes"), 2, false);
 }
 
-static bool is_in_cluster_mode(const struct membership *cluster) {
-    const struct node *node = view_data_node(&cluster->group);
-    const redisReply *reply = request(&cluster->target, node, WORDS("INFO", "standalone"));
-    return text_is(text_field(bytes_of(reply->str, reply->len), "cluster_mode"), "1");
-}
-
 void applications_prepare(const struct membership *cluster, bool has_yes) {
-    bool is_plain = !is_in_cluster_mode(cluster);
+    bool is_plain = !request_is_in_cluster_mode(&cluster->target, view_data_node(&cluster->group));
     struct precheck precheck = read_precheck(cluster);
     check_replicas(&cluster->view);
     if (is_plain) check_files(cluster);

@@ -70,7 +70,8 @@ def check_finished(redis, node):
 
 @pytest.mark.smoke
 def test_back_and_in_again():
-    (node, admin), redis = start_node("cluster-enabled yes\ncluster-slots 0-16383\n"), start_redis("masterauth own")
+    (node, admin), redis = start_node("cluster-enabled yes\ncluster-slots 0-16383\nport-mode standalone\n"), \
+        start_redis("masterauth own")
     replica = start_redis("replicaof %s %d" % redis.address)
     node.do("ACL", "SETUSER", "app", "on", ">app", "~*", "+get", "+ft._list", "(%R~a* +strlen)")
     node.do("ACL", "SETUSER", "known", "on", ">ours", "+get")

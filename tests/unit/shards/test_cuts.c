@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "src/replica/shards/cuts_internal.h"
+#include "src/replica/state/source_entry.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/shards/cluster_flush.h"
@@ -419,6 +420,23 @@ static void partition_at_piece(uint32_t group, struct bytes message) {
     if (shard_message_is_piece(message.data[1]) &&
         shard_box_state(&box, A)->step.phase == STEP_FROZEN)
         box.is_cut[group] = true;
+}
+
+/* A restore's safety backup and its parts rely on the slots that a paused shard has. */
+Test(restore_pause, aborts_a_frozen_step, .init = begin_small, .fini = end) {
+    box.observe = partition_at_piece;
+    EXPECT(shard_box_start_job(&box, A, B, of_b), "+OK");
+    AWAIT(shard_box_state(&box, B)->has_arrivals);
+    cr_assert_eq(shard_box_state(&box, A)->step.phase, STEP_FROZEN);
+    char pause[SOURCE_ENTRY_HEAD_SIZE];
+    source_entry_write_head(pause, &(struct source_entry){.step = SOURCE_RESTORE_BEGIN});
+    struct replica *source = shard_box_replica(&box, A);
+    uint64_t index = replica_propose(source, REPLICA_ENTRY_SOURCE, bytes_of(pause, sizeof(pause)));
+    AWAIT(source->applied_index >= index);
+    box.observe = NULL;
+    box.is_cut[B] = false;
+    AWAIT(!shard_box_state(&box, B)->has_arrivals);
+    cr_expect(shard_state_owns(shard_box_state(&box, A), of_b.first));
 }
 
 /* The step is staged, both hold, and only the source gets its mark. Then the step goes on. */

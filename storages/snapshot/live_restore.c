@@ -88,11 +88,25 @@ void live_restore_resume(struct storages *storages, uint64_t id) {
         serve_old_data(restore, BYTES("its client has resumed with the present data"));
 }
 
+static void publish_catalog(struct storages *storages) {
+    struct shard_state *shards = storages->shards;
+    if (shards == NULL || !shard_state_is_home(shards) || !shard_state_shares_catalog(shards))
+        return;
+    shard_state_raise_catalog(shards);
+    struct catalog_head *head = &shards->catalog.head;
+    head->content = head->version;
+    storages_mix_digest(storages, head->version.counter);
+}
+
 static void complete_load(struct storages *storages) {
     if (!storages_restore_skips_libraries(storages)) live_load_adopt_replies(storages);
     live_load_finish(storages);
     storages->restore.phase = RESTORE_LOADED;
-    if (!storages->restore.has_barrier) serve_new_data(storages);
+    /* A new version makes the shards return the requests of gateways that have not got so far. */
+    if (storages->restore.has_barrier)
+        publish_catalog(storages);
+    else
+        serve_new_data(storages);
 }
 
 static void reject_file(struct storages *storages) {
@@ -166,14 +180,7 @@ uint64_t live_restore_catalog_mark(struct storages *storages) {
 }
 
 void live_restore_publish(struct storages *storages, uint64_t mark) {
-    struct shard_state *shards = storages->shards;
-    if (shards == NULL || !shard_state_is_home(shards) || !shard_state_shares_catalog(shards) ||
-        live_restore_catalog_mark(storages) == mark)
-        return;
-    shard_state_raise_catalog(shards);
-    struct catalog_head *head = &shards->catalog.head;
-    head->content = head->version;
-    storages_mix_digest(storages, head->version.counter);
+    if (live_restore_catalog_mark(storages) != mark) publish_catalog(storages);
 }
 
 static bool serves_slot(const struct shard_state *shards, uint32_t slot) {

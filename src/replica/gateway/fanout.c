@@ -3,6 +3,7 @@
 
 #include "src/replica/session/run.h"
 #include "storages/core/cluster/split_commands.h"
+#include "storages/core/structures/restore_state.h"
 
 struct fanout_row {
     /* `has_several_slots`: the command has keys of different slots in database 0. */
@@ -130,6 +131,14 @@ static bool is_refused(const struct fanout_step *step) {
                        step->reply) != RUN_ALLOWED;
 }
 
+/* This node's shard takes part in every restore. */
+static bool spans_restore(const struct replica *replica, struct fanout *fanout) {
+    const struct restore_state *restore = storages_restore_state(replica->storages);
+    uint64_t mark = 1 + restore->id * RESTORE_PHASES + restore->phase;
+    if (fanout->restore_mark == 0) fanout->restore_mark = mark;
+    return fanout->restore_mark != mark;
+}
+
 bool fanout_advance(struct replica *replica, struct unit *unit) {
     struct command_record record = unit_first_record(unit);
     struct request_args args;
@@ -147,6 +156,7 @@ bool fanout_advance(struct replica *replica, struct unit *unit) {
                                .request = &request,
                                .parts = former,
                                .reply = &reply,
+                               .spans_restore = spans_restore(replica, unit->fanout),
                                .unit = unit,
                                .added = &unit->parts};
     bool is_finished =

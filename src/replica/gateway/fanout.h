@@ -18,6 +18,7 @@ struct fanout_step {
     const struct unit *parts;
     struct reply *reply;  /* only for the last step */
     bool ends_connection; /* out: set it with the reply of a part whose outcome is unknown */
+    bool spans_restore;   /* one has advanced since the first step, so parts may see other data */
     struct unit *unit, **added;
 };
 
@@ -29,7 +30,10 @@ struct fanout {
     bool is_judged_by_shards; /* whatever users its parts have */
     /* It has no request and writes no reply. After its last step, its unit is sent as usual. */
     bool is_preparation;
+    uint64_t restore_mark; /* at its first step; 0 before */
 };
+
+#define FANOUT_SPANS_RESTORE "LOADING a restore ran between the parts of this command"
 
 /* `shard` is a record's index. A part for SHARD_NOBODY is returned, and refused after some time. It
  * runs with the client's user unless request->is_judged is set; then it needs no permissions. */

@@ -19,7 +19,7 @@ struct split {
     struct fanout fanout;
     enum split_reply reply;
     uint32_t step, count; /* arguments for each key, and keys */
-    bool has_run;         /* some part */
+    uint32_t parts_run;
     int64_t sum;
     struct buffer values;
     struct split_key keys[];
@@ -64,7 +64,7 @@ static void collect(struct split *split, const struct unit *part) {
     struct bytes rest = buffer_bytes(&part->reply);
     int64_t number = take_line(&rest);
     if (split->reply == SPLIT_SUM && number > 0 && number <= split->count) split->sum += number;
-    split->has_run = true;
+    split->parts_run++;
     for (uint32_t i = 0; i < split->count; i++) {
         struct split_key *key = &split->keys[i];
         if (key->is_done || key->shard != part->shard) continue;
@@ -99,7 +99,7 @@ static void reply_failure(const struct split *split, const struct unit *failed,
     struct bytes error = buffer_bytes(&failed->reply);
     step->ends_connection = failed->outcome == OUTCOME_UNKNOWN;
     bool writes = (step->request->command->flags & COMMAND_WRITE) != 0;
-    if (!writes || !split->has_run || step->ends_connection || error.size < 3) {
+    if (!writes || split->parts_run == 0 || step->ends_connection || error.size < 3) {
         reply_raw(step->reply, error);
         return;
     }
@@ -156,6 +156,13 @@ static bool add_parts(struct split *split, struct fanout_step *step) {
     return true;
 }
 
+/* A command whose only part has run is atomic, whatever has happened since. */
+static bool is_partly_run(const struct split *split) {
+    for (uint32_t i = 0; i < split->count; i++)
+        if (!split->keys[i].is_done) return split->parts_run > 0;
+    return split->parts_run > 1;
+}
+
 static bool step_split(struct fanout *fanout, struct fanout_step *step) {
     struct split *split = (struct split *)fanout;
     if ((step->request->count - 1) % split->step != 0) {
@@ -165,8 +172,14 @@ static bool step_split(struct fanout *fanout, struct fanout_step *step) {
     }
     const struct unit *failed = collect_parts(split, step->parts);
     /* A second shard may have joined since the command was admitted. */
-    if (failed == NULL && !split->has_run && split_is_refused(step->replica, step->request)) {
+    if (failed == NULL && split->parts_run == 0 && split_is_refused(step->replica, step->request)) {
         reply_error(step->reply, split_refusal);
+        return true;
+    }
+    if (failed == NULL && step->spans_restore && is_partly_run(split)) {
+        reply_error(step->reply, (step->request->command->flags & COMMAND_WRITE) != 0
+                                     ? "UNKNOWN a restore ran between the parts of this command"
+                                     : FANOUT_SPANS_RESTORE);
         return true;
     }
     if (failed == NULL && add_parts(split, step)) return false;

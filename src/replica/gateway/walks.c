@@ -84,6 +84,11 @@ static bool reply_failure(const struct unit *part, struct fanout_step *step) {
     return true;
 }
 
+static bool fails_for_restore(struct fanout_step *step) {
+    if (step->spans_restore) reply_error(step->reply, FANOUT_SPANS_RESTORE);
+    return step->spans_restore;
+}
+
 static void append_keys(struct walk *walk, const struct slot_walk_reply *answer) {
     size_t before = walk->keys.capacity;
     buffer_append_bytes(&walk->keys, answer->keys);
@@ -128,6 +133,7 @@ static void add_scan_part(const struct walk *walk, struct fanout_step *step) {
 static bool step_scan(struct fanout *fanout, struct fanout_step *step) {
     struct walk *walk = (struct walk *)fanout;
     const struct unit *part = step->parts;
+    if (fails_for_restore(step)) return true;
     if (part == NULL) walk->cursor = first_cursor(step);
     if (part != NULL && part->outcome != OUTCOME_RETURNED) {
         struct slot_walk_reply answer;
@@ -216,6 +222,7 @@ static bool step_count(struct fanout *fanout, struct fanout_step *step) {
     struct walk *walk = (struct walk *)fanout;
     const struct unit *failed = collect(walk, step);
     if (failed != NULL) return reply_failure(failed, step);
+    if (fails_for_restore(step)) return true;
     if (add_wanted(walk, step, step->request, STEP_PARTS_MAX)) return false;
     if (step->request->command->id == COMMAND_ID_DBSIZE)
         reply_integer(step->reply, (int64_t)walk->sum);
@@ -233,6 +240,7 @@ static bool step_keys(struct fanout *fanout, struct fanout_step *step) {
     size_t before = walk->keys.size, limit = session_output_limit(step->replica, step->session);
     const struct unit *failed = collect(walk, step);
     if (failed != NULL) return reply_failure(failed, step);
+    if (fails_for_restore(step)) return true;
     if (limit != 0 && walk->keys.size > limit) {
         reply_overflow(step->reply);
         return true;

@@ -21,7 +21,8 @@ def part(*keys, database=0, function="new"):
         return b"\x80" + len(text).to_bytes(4, "big") + text.encode()
 
     records = b"".join(b"\0" + string(key) + string("new") for key in keys)
-    return rdb.with_checksum(b"REDIS0010\xf5" + string(library(function)) + bytes([0xfe, database]) + records + b"\xff")
+    functions = b"\xf5" + string(library(function)) if function else b""
+    return rdb.with_checksum(b"REDIS0010" + functions + bytes([0xfe, database]) + records + b"\xff")
 
 
 class Lock(Connection):
@@ -136,3 +137,20 @@ def test_one_group_in_cluster_mode():
                "the restore")
         expect([client.do("GET", HIGH), client.do("CLUSTER", "COUNTKEYSINSLOT", shards.key_slot(HIGH))], ["new", 1],
                "the data")
+
+
+def test_a_split_command_does_not_span_a_restore(groups):
+    with Connection(groups[0].leader().standalone) as client:
+        expect(client.ask("FUNCTION FLUSH"), "+OK", "the restore changes no function")
+        expect(groups[1].do("CLIENT", "PAUSE", 60_000, "WRITE"), "+OK", "the second part must wait")
+        client.send("DEL", LOW, HIGH)
+        await_fact(lambda: groups[0].do("GET", LOW) is None, "the first part has run")
+        with paused(groups) as (low, high):
+            before = low.field("catalog")
+            expect([low.load(part(LOW, function=None)), high.load(part(HIGH))], ["+OK"] * 2, "the load")
+            check(low.field("catalog") != before, "a gateway that lags behind the restore gets no new data")
+            await_catalog(low, high)
+            expect([low.step("RESUME"), high.step("RESUME")], ["+OK"] * 2, "RESUME")
+        expect(groups[1].do("CLIENT", "UNPAUSE"), "+OK", "UNPAUSE")
+        starts(client.read(), "-UNKNOWN")
+        expect(client.do("MGET", LOW, HIGH), ["new", "new"], "the second part has spared the new data")

@@ -65,6 +65,9 @@ void live_load_adopt_replies(struct storages *storages) {
 void live_load_finish(struct storages *storages) {
     storages_need_modules(storages, rdb_reader_statistics(storages->source_reader).modules);
     storages_drop_source_reader(storages);
+}
+
+void live_load_wake_readers(struct storages *storages) {
     for (unsigned db = 0; db < storages_database_count(storages); db++)
         keyspace_announce(storages,
                           &(struct key_change){.cause = CHANGE_SYNC_END, .db = (uint8_t)db});

@@ -16,5 +16,7 @@ uint32_t live_load_library_count(const struct storages *storages);
  * programs. If they had the replies of Redis 7.0, it replaces the default of a new cluster. */
 void live_load_adopt_replies(struct storages *storages);
 void live_load_finish(struct storages *storages);
+/* Call when clients may see the loaded keys. */
+void live_load_wake_readers(struct storages *storages);
 /* Deletes what has been loaded. */
 void live_load_drop(struct storages *storages);

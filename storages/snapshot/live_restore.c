@@ -67,6 +67,7 @@ void live_restore_delete(struct storages *storages, struct restore_file file) {
 }
 
 static void serve_new_data(struct storages *storages) {
+    live_load_wake_readers(storages);
     /* The flush has hit only the watches of keys that existed. */
     watch_ring_note_slots(&storages->touches, (struct slot_range){0, SLOT_COUNT - 1});
     storages->restore.phase = RESTORE_NONE;

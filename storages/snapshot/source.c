@@ -208,6 +208,7 @@ void source_finish_sync(struct storages *storages) {
     storages->source_skipped_modules =
         rdb_reader_statistics(storages->source_reader).skipped_modules;
     live_load_finish(storages);
+    live_load_wake_readers(storages);
 }
 
 void source_abort_sync(struct storages *storages, struct bytes error) {

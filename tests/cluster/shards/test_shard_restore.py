@@ -1,5 +1,6 @@
 """The steps of RAFT RESTORE with shards. tests/simulator/shards/restores.h runs them under faults."""
 import contextlib
+import pathlib
 
 import pytest
 
@@ -154,3 +155,21 @@ def test_a_split_command_does_not_span_a_restore(groups):
         expect(groups[1].do("CLIENT", "UNPAUSE"), "+OK", "UNPAUSE")
         starts(client.read(), "-UNKNOWN")
         expect(client.do("MGET", LOW, HIGH), ["new", "new"], "the second part has spared the new data")
+
+
+def test_a_blocked_reader_gets_no_data_before_resume(groups):
+    stream = f"{HIGH}stream"
+    expect([groups[1].do("XADD", stream, "1-1", "a", "b"), groups[1].do("SAVE")], ["1-1", "+OK"], "the part")
+    data = pathlib.Path(groups[1].leader().directory, "dump.rdb").read_bytes()
+    groups[1].do("DEL", stream)
+    with paused(groups) as (low, high), contextlib.ExitStack() as stack:
+        readers = [stack.enter_context(Connection(port)) for port in (groups[1].leader(), groups[0].leader().standalone)]
+        for reader in readers:
+            reader.send("XREAD", "BLOCK", 0, "STREAMS", stream, 0)
+        for group in groups:
+            await_fact(lambda group=group: "blocked_clients:1" in group.do("INFO", "clients"), "a reader blocks")
+        expect([low.load(part(LOW)), high.load(data)], ["+OK"] * 2, "the load")
+        await_catalog(low, high)
+        expect([lock.info("blocked_clients") for lock in (low, high)], ["1"] * 2, "the readers wait")
+        expect([low.step("RESUME"), high.step("RESUME")], ["+OK"] * 2, "RESUME")
+        expect([reader.read() for reader in readers], [[[stream, [["1-1", ["a", "b"]]]]]] * 2, "the new data")

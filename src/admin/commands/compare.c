@@ -65,6 +65,12 @@ static const char common_commands[] =
     "xreadgroup xrevrange xsetid xtrim zadd zcard zcount zincrby zinterstore zlexcount zpopmax "
     "zpopmin zrange zrangebylex zrangebyscore zrank zrem zremrangebylex zremrangebyrank "
     "zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunionstore";
+static const char commands_of_6_2[] =
+    " blmove copy failover geosearch geosearchstore getdel getex hrandfield lmove smismember "
+    "xautoclaim zdiff zdiffstore zinter zmscore zrandmember zrangestore zunion";
+static const char commands_of_7_0[] =
+    " blmpop bzmpop eval_ro evalsha_ro expiretime fcall fcall_ro function lcs lmpop pexpiretime "
+    "sintercard sort_ro spublish ssubscribe sunsubscribe zintercard zmpop";
 
 /* Rules, each after a space, for the commands that Redis hides with rename-command. Without them, a
  * user with +@all would gain those commands. NULL on failure. */
@@ -72,7 +78,11 @@ static const char *read_denials(struct remote *redis) {
     struct buffer list = {0};
     add_word(&list, "COMMAND");
     add_word(&list, "INFO");
-    for (struct bytes rest = bytes_of_text(common_commands), name; text_split(&rest, ' ', &name);)
+    int64_t version = copy_version(redis->info);
+    const char *names =
+        formatted("%s%s%s", common_commands, version >= 60200 ? commands_of_6_2 : "",
+                  version >= 70000 ? commands_of_7_0 : "");
+    for (struct bytes rest = bytes_of_text(names), name; text_split(&rest, ' ', &name);)
         add_word(&list, formatted("%.*s", SPAN(name)));
     add_word(&list, NULL);
     const char *const *words = words_of(&list);

@@ -38,7 +38,8 @@ def test_users_and_settings(reference):
     redis = start_redis("user open on nopass +get",
                         "user app on >old-app ~* +@all", "user copier on >c +psync +replconf +ping",
                         'rename-command FLUSHALL ""', "notify-keyspace-events Ex", "maxmemory-policy allkeys-lru",
-                        "timeout 300", "databases 32", 'rename-command SPOP ""', program=reference)
+                        "timeout 300", "databases 32", 'rename-command SPOP ""', 'rename-command LMPOP ""',
+                        program=reference)
     with connect(redis) as connection:
         connection.do("ACL", "SETUSER", "worker", "on", ">w", "~job:*", "+@all", "-@admin",
                       "(%R~(a) ~b -@all +get +keys)")
@@ -57,9 +58,9 @@ def test_users_and_settings(reference):
     expect([str(as_user(node, *case)).split()[0] for case in (
         ("worker", "w", "GET job:1"), ("worker", "w", "GET (a)"), ("worker", "w", "GET other"),
         ("worker", "w", "DEL b"), ("worker", "w", "FLUSHALL"), ("worker", "w", "PUBLISH a b"),
-        ("worker", "w", "SPOP job:2"),
+        ("worker", "w", "SPOP job:2"), ("worker", "w", "LMPOP 1 job:2 LEFT"),
         ("app", "own-app", "PING"), ("app", "old-app", "PING"), ("default", PASSWORD, "PING"))],
-        ["None", "None", *["-NOPERM"] * 5, "+PONG", "-WRONGPASS", "-WRONGPASS"], "the permissions")
+        ["None", "None", *["-NOPERM"] * 6, "+PONG", "-WRONGPASS", "-WRONGPASS"], "the permissions")
 
     ask(redis, "ACL DELUSER open app")
     output = run(admin, 0, "Nothing was changed", "cut-over", "--dry-run")

@@ -218,8 +218,8 @@ Test(three, a_write_that_never_arrived_is_given_up_and_the_connection_stays) {
     (void)node_signal(cluster, third, SIGCONT);
     redisReply *reply = NULL;
     cr_assert_eq(redisGetReply(client, (void **)&reply), REDIS_OK);
-    cr_expect_str_eq(reply->str, "CLUSTERDOWN the cluster did not take this write in time: not "
-                                 "executed");
+    cr_expect_str_eq(reply->str, "CLUSTERDOWN the cluster did not take this write in time: "
+                                 "this attempt was not executed");
     freeReplyObject(reply);
     cr_expect(ask_is(client, "before", "GET key"));
     cr_expect_eq(node_info(cluster, origin, "raft_batches_revoked"), revoked + 1);

@@ -295,7 +295,7 @@ static const struct option_row options[] = {
 
 const struct command recover_command = {
     .name = "recover",
-    .summary = "make a new cluster of one survivor, after a majority is lost for good",
+    .summary = "make a new cluster of one survivor, after a majority is permanently lost",
     .details =
         "Compares the running survivors, says which writes may be lost, and prints one command "
         "for\n"

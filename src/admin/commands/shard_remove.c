@@ -215,7 +215,7 @@ static int run(const struct invocation *invocation) {
 
 static const struct option_row options[] = {
     {"--evict", NULL, "let the other shards evict keys to make room"},
-    {"--lost", NULL, "all its nodes are down for good: give up its keys"},
+    {"--lost", NULL, "all its nodes are permanently down: give up its keys"},
     {"--from", "BACKUP", "with --lost, bring its keys back from this backup"},
     {0},
 };

@@ -1,4 +1,5 @@
 resp_sources = files(
+  'agent_frame.c',
   'parse_reply.c',
   'reply.c',
   'request.c',

@@ -46,47 +46,23 @@ static struct bytes read_users(struct remote *server) {
     return bytes_of_text(list);
 }
 
-/* The commands that every Redis with ACLs has. */
-static const char common_commands[] =
-    "append asking bgrewriteaof bgsave bitcount bitfield bitop bitpos blpop brpop brpoplpush "
-    "bzpopmax bzpopmin client cluster config dbsize debug decr decrby del discard dump echo eval "
-    "evalsha exec exists expire expireat flushall flushdb geoadd geodist geohash geopos georadius "
-    "georadius_ro georadiusbymember georadiusbymember_ro get getbit getrange getset hdel hexists "
-    "hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hscan hset hsetnx hstrlen hvals "
-    "incr incrby incrbyfloat keys lastsave latency lindex linsert llen lolwut lpop lpos lpush "
-    "lpushx lrange lrem lset ltrim memory mget migrate module monitor move mset msetnx multi "
-    "object persist pexpire pexpireat pfadd pfcount pfdebug pfmerge pfselftest ping psetex "
-    "psubscribe psync pttl publish pubsub punsubscribe randomkey readonly readwrite rename "
-    "renamenx replconf replicaof restore restore-asking role rpop rpoplpush rpush rpushx sadd "
-    "save scan scard script sdiff sdiffstore select set setbit setex setnx setrange shutdown "
-    "sinter sinterstore sismember slaveof slowlog smembers smove sort spop srandmember srem sscan "
-    "strlen subscribe substr sunion sunionstore swapdb sync time touch ttl type unlink "
-    "unsubscribe unwatch wait watch xack xadd xclaim xdel xgroup xinfo xlen xpending xrange xread "
-    "xreadgroup xrevrange xsetid xtrim zadd zcard zcount zincrby zinterstore zlexcount zpopmax "
-    "zpopmin zrange zrangebylex zrangebyscore zrank zrem zremrangebylex zremrangebyrank "
-    "zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunionstore";
-static const char commands_of_6_2[] =
-    " blmove copy failover geosearch geosearchstore getdel getex hrandfield lmove smismember "
-    "xautoclaim zdiff zdiffstore zinter zmscore zrandmember zrangestore zunion";
-static const char commands_of_7_0[] =
-    " blmpop bzmpop eval_ro evalsha_ro expiretime fcall fcall_ro function lcs lmpop pexpiretime "
-    "sintercard sort_ro spublish ssubscribe sunsubscribe zintercard zmpop";
-
 /* Rules, each after a space, for the commands that Redis hides with rename-command. Without them, a
- * user with +@all would gain those commands. NULL on failure. */
+ * user with +@all would gain those commands. ACL CAT lists them, but COMMAND INFO does not. NULL on
+ * failure. */
 static const char *read_denials(struct remote *redis) {
     struct buffer list = {0};
+    const redisReply *reply = NULL;
     add_word(&list, "COMMAND");
     add_word(&list, "INFO");
-    int64_t version = copy_version(redis->info);
-    const char *names =
-        formatted("%s%s%s", common_commands, version >= 60200 ? commands_of_6_2 : "",
-                  version >= 70000 ? commands_of_7_0 : "");
-    for (struct bytes rest = bytes_of_text(names), name; text_split(&rest, ' ', &name);)
-        add_word(&list, formatted("%.*s", SPAN(name)));
+    for (const char *const *category = WORDS("fast", "slow"); *category != NULL; category++) {
+        if ((reply = remote_call(redis, WORDS("ACL", "CAT", *category))) == NULL) break;
+        for (size_t i = 0; i < reply->elements; i++)
+            if (reply->element[i]->str != NULL && strchr(reply->element[i]->str, '|') == NULL)
+                add_word(&list, formatted("%s", reply->element[i]->str));
+    }
     add_word(&list, NULL);
     const char *const *words = words_of(&list);
-    const redisReply *reply = remote_call(redis, words);
+    if (reply != NULL) reply = remote_call(redis, words);
     const char *denials = reply == NULL ? NULL : "";
     for (size_t i = 0; reply != NULL && i < reply->elements && words[2 + i] != NULL; i++)
         if (reply->element[i]->type == REDIS_REPLY_NIL)
@@ -309,7 +285,7 @@ void compare_check(const struct invocation *invocation, struct move *move) {
     struct remote *redis = &move->redis;
     if (is_given(invocation, "--copy-users") &&
         (read_users(redis).data == NULL || read_denials(redis) == NULL))
-        fail("give the user +acl|list +command, or leave out --copy-users",
+        fail("give the user +acl|list +acl|cat +command, or leave out --copy-users",
              "cannot read the users of %s: %s", remote_name(redis), redis->error);
     if (is_given(invocation, "--copy-settings") && remote_setting(redis, "timeout") == NULL)
         fail("give the user +config|get, or leave out --copy-settings",

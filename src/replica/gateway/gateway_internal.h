@@ -119,6 +119,7 @@ struct flight {
     struct unit *units;             /* without a final result so far */
     struct catalog_version catalog; /* the oldest of its units' */
     uint8_t flags;                  /* enum remote_request_flag */
+    bool has_parts;                 /* of a fan-out */
     bool omits_large;               /* in this repetition: see STATUS_NO_ROOM */
 };
 

@@ -214,7 +214,8 @@ void route_send(struct replica *replica, struct route *route, enum remote_type t
     };
     if (route->writes.first != NULL || route->is_kept) request.flags |= REQUEST_WANTS_ORIGIN;
     request.flags |= (uint8_t)(fullest_member_own_gateway_class(replica) << REQUEST_ROOM_SHIFT);
-    if (flight != NULL) request.catalog = flight->catalog;
+    if (flight != NULL && (route->shard != SHARD_SELF || flight->has_parts))
+        request.catalog = flight->catalog;
     route->unacknowledged_bytes = 0;
     struct remote_message message = remote_begin_message(replica, &route->contact);
     remote_request_put(&request, message.out);
@@ -239,6 +240,7 @@ static struct flight *take_flight(struct replica *replica, struct unit_queue *qu
         }
         if (flight.units == NULL || catalog_version_compare(unit->catalog, flight.catalog) < 0)
             flight.catalog = unit->catalog;
+        flight.has_parts |= unit->is_part;
         client = unit->client;
         bytes += unit->records.size;
         if (unit->lacked_memory) flight.flags |= REQUEST_RETRIES;

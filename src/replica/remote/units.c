@@ -227,14 +227,18 @@ bool unit_reader_next(const struct replica *replica, struct unit_reader *reader,
 }
 
 /* The gateway has logged its clients in, and names their users. With other users than this shard's,
- * a revoked password could still be valid there, or a name could refer to another user. */
+ * a revoked password could still be valid there, or a name could refer to another user.
+ *
+ * A member of this shard names its version only for the parts of a split command. A restore makes a
+ * new one, so no part sees the new data before its gateway knows of the restore. */
 static enum return_reason check_catalog(const struct replica *replica,
                                         const struct unit_reader *reader) {
-    if (reader->from->node != 0) return RETURN_NONE;
+    bool is_member = reader->from->node != 0;
     const struct shard_state *shards = storages_shards(replica->storages);
     struct catalog_version theirs = reader->request->catalog;
     if (shards == NULL || !shard_state_shares_catalog(shards) || !catalog_version_is_set(theirs))
-        return RETURN_APART;
+        return is_member ? RETURN_NONE : RETURN_APART;
+    if (is_member && storages_level(replica->storages) < LEVEL_OF_SHARD_RESTORE) return RETURN_NONE;
     return catalog_version_compare(shards->catalog.head.content, theirs) == 0
                ? RETURN_NONE
                : RETURN_OTHER_CATALOG;

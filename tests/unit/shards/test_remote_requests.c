@@ -168,6 +168,28 @@ Test(requests, a_removed_shard_knows_no_owner_of_its_former_slot) {
     EXPECT(exchange(REMOTE_READS), "not-owned 3300-3300 unknown");
 }
 
+/* A restore makes a new version, which a member that lags does not have. */
+Test(requests, a_member_that_names_a_catalog_needs_the_present_one) {
+    struct catalog_version present = shard_box_state(&box, B)->catalog.head.content;
+    struct catalog_version other = {.epoch = present.epoch, .counter = present.counter + 1};
+    const struct catalog_version versions[] = {{0}, present, other};
+    struct remote_peer self = {.node = shard_box_leader(&box, B)};
+    target()->config.read_mode = REPLICA_READ_LEASE; /* so that it answers at once */
+    put(1, "EXISTS b");
+    for (size_t i = 0; i < COUNT_OF(versions); i++) {
+        struct buffer message = {0};
+        remote_request_put(&(struct remote_request){.type = REMOTE_READS, .catalog = versions[i]},
+                           &message);
+        buffer_append_bytes(&message, buffer_bytes(&peer.records));
+        cr_assert(remote_receive_request(target(), &self, buffer_bytes(&message)));
+        struct replica_packet *answer = remote_next_loopback(target());
+        show_results(bytes_slice(buffer_bytes(&answer->head), 2 + 3 * sizeof(uint64_t), SIZE_MAX));
+        EXPECT(results(), i < 2 ? ":0" : "other-catalog");
+        replica_packet_destroy(answer);
+        buffer_clear(&message);
+    }
+}
+
 /* --- malformed messages ----------------------------------------------------------------------- */
 
 static void expect_malformed(struct command_record fields, size_t row) {

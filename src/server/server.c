@@ -480,7 +480,9 @@ static void on_turn_begin(struct ev_loop *loop, struct ev_check *watcher, int ev
     (void)events;
     struct server *server = watcher->data;
     server->wall_ms = wall_clock_ms();
+    uint64_t previous_turn_us = server->turn_began_us;
     server->turn_began_us = clock_us();
+    conflict_note_gap(server, previous_turn_us);
     server->busy.exit_us = 0;
     watchdog_turn_begins(server->watchdog, server->turn_began_us);
     if (config_maxmemory(&server->config) == 0) return;

@@ -139,7 +139,7 @@ static void ask(const struct node *node, bool has_yes) {
              "and fencing tokens can then repeat their values.",
              node->name, time_ms > 0 ? formatted(", at %s,", time_text_of(time_ms).text) : "");
     progress("Nothing is lost if a majority starts again with its data, even on other machines.");
-    progress("Power off the members that do not answer. If they are only paused or partitioned, "
+    progress("Power off the members that do not answer. If they are only partitioned, "
              "they can acknowledge further writes, which will be lost too.");
     if (node->is_witness)
         progress("The witness becomes a data node, and needs the memory of one. It has %lld MB.",

@@ -16,10 +16,21 @@
 #define CODE "CLUSTERDOWN "
 
 static const uint64_t first_check_us = 1000L * 1000, check_again_us = 250L * 1000;
+/* `hamok recover` waits longer than this for members that do not answer. */
+static const uint64_t gap_us = 5000L * 1000;
 
 void conflict_begin(struct server *server) {
     server->conflict.phase = CONFLICT_UNCHECKED;
     server->conflict.is_recovered = file_exists(RECOVERED_FILE_NAME);
+}
+
+void conflict_note_gap(struct server *server, uint64_t previous_turn_us) {
+    struct conflict *conflict = &server->conflict;
+    if (LIKELY(server->turn_began_us - previous_turn_us < gap_us) || conflict_exists(server) ||
+        conflict->began_us == 0)
+        return;
+    conflict->phase = CONFLICT_UNCHECKED;
+    conflict->began_us = conflict->woke_us = server->turn_began_us;
 }
 
 /* --- the list of a single node ---------------------------------------------------------------- */
@@ -79,7 +90,8 @@ static bool shows_successor(const struct server *server, const struct address_pr
 }
 
 /* Returns whether every member has been dialled, and probed if another cluster has answered. The
- * successor is kept until a restart, so that its own restart lets no old node serve. */
+ * successor is kept until a restart, so that its own restart lets no old node serve. After a gap,
+ * the links show nothing yet, so all members are probed. */
 static bool check_members(struct server *server) {
     struct conflict *conflict = &server->conflict;
     bool is_complete = true;
@@ -89,11 +101,12 @@ static bool check_members(struct server *server) {
             !peers_status(server->peers, id, &link))
             continue;
         is_complete &= link.connects + link.connect_errors + link.refusals > 0;
-        if (link.fault != PEER_FAULT_FOREIGN) continue;
+        bool has_woken = conflict->phase == CONFLICT_UNCHECKED && conflict->woke_us != 0;
+        if (link.fault != PEER_FAULT_FOREIGN && !has_woken) continue;
         struct founding_address address = {.port = link.port};
         snprintf(address.host, sizeof(address.host), "%s", link.host);
         const struct address_probe *probe = admission_look(server, &address);
-        is_complete &= probe != NULL;
+        is_complete &= probe != NULL && probe->began_us >= conflict->woke_us;
         if (probe != NULL && shows_successor(server, probe)) conflict->successor = address;
     }
     return is_complete;

@@ -8,6 +8,9 @@
 
 /* Once the data directory is final. */
 void conflict_begin(struct server *server);
+/* At the beginning of each event-loop iteration. If the node has stood still for long enough to be
+ * given up, commands wait for another check. */
+void conflict_note_gap(struct server *server, uint64_t previous_turn_us);
 /* At the end of each event-loop iteration. Returns whether waiting commands may go on now. */
 bool conflict_tend(struct server *server);
 /* Whether this command waits for the first check, or is refused in a conflict. */

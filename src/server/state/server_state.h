@@ -128,6 +128,7 @@ struct conflict {
     enum conflict_phase phase;
     bool is_recovered;                 /* --recover has made this node's cluster */
     uint64_t began_us, due_us;         /* of the first check, and of the next one */
+    uint64_t woke_us;                  /* the end of the last gap, or 0 */
     struct founding_address rival;     /* a listed node of another cluster; port 0: none */
     struct founding_address successor; /* a member's address with a recovery of this cluster */
     char error[CONFLICT_ERROR_SIZE];

@@ -2,6 +2,7 @@
 import os
 import re
 import shlex
+import signal
 import subprocess
 
 import pytest
@@ -10,6 +11,7 @@ from harness import build, nodes, scope, shards
 from harness.admin import PROGRAM, Admin, SetUp
 from harness.checks import check, expect
 from harness.connection import Connection
+from harness.process import suspend
 from harness.waits import await_fact
 
 
@@ -92,6 +94,28 @@ def test_newest_of_two_survivors():
                        or check(not reply.startswith(":"), "the old cluster accepts no write"), "it refuses clients")
         newest.kill()
         check(b"replaced by a recovery" in leader.ask("GET key"), "nor while the recovered node restarts")
+
+
+@pytest.mark.long
+def test_paused_majority():
+    with nodes.Cluster(build.SERVER, 3) as members:
+        admin, leader, survivor = Admin.of(members), members.leader(), members.follower()
+        paused = [node for node in members if node is not survivor]
+        clients = [Connection(node) for node in paused]
+        expect([client.ask("SET key old") for client in clients], ["+OK"] * 2, "SET")
+        for node in paused:
+            suspend(node)
+        recovery = Recovery(admin)
+        survivor.kill()
+        recovery.run_step()
+        survivor.start()
+        recovery.end(0, "Recovered")
+        for client in clients:
+            client.send("SET", "key", "lost")
+        for node in sorted(paused, key=lambda node: node is leader):
+            node.process.send_signal(signal.SIGCONT)
+        for client in clients:
+            check("replaced by a recovery" in (reply := client.read()), reply)
 
 
 @pytest.mark.long

@@ -25,18 +25,16 @@ enum { AGENT_FRAME_MARK = '@', AGENT_HEADER_SIZE = 48 };
 enum { AGENT_ROUND_BYTES = 1 << 20 };
 
 enum agent_flag {
-    AGENT_DONE = 1 << 0,    /* the trailer: it answers the ROUND or RESUME in flight */
-    AGENT_BLOCKED = 1 << 1, /* the round's command may wait for any length of time */
-    AGENT_CLOSE = 1 << 2,   /* forward the replies, and close the client */
-    /* These two answer RESUME or ROUND, and the node closes the connection. */
+    AGENT_DONE = 1 << 0,      /* the trailer: it answers the request in flight */
+    AGENT_BLOCKED = 1 << 1,   /* the round's command may wait for any length of time */
+    AGENT_CLOSE = 1 << 2,     /* forward the replies, and close the client */
     AGENT_NO_LEDGER = 1 << 3, /* the ledger is unknown, or not this user's */
     AGENT_NOT_KEPT = 1 << 4,  /* the round has run, but this node lacks its replies */
     AGENT_APPENDS = 1 << 5,   /* AGENT_TRANSACTION is added to the previous one */
-    AGENT_WANTS_ACK = 1 << 6, /* the nodes keep large replies until the next round */
     /* The state of the connection after the round. */
-    AGENT_NEEDS_LOGIN = 1 << 7,
-    AGENT_PINNED = 1 << 8, /* it receives messages, which a move would lose */
-    AGENT_CACHES = 1 << 9, /* it receives invalidations in RESP3 */
+    AGENT_NEEDS_LOGIN = 1 << 6,
+    AGENT_PINNED = 1 << 7, /* it receives messages, which a move would lose */
+    AGENT_CACHES = 1 << 8, /* it receives invalidations in RESP3 */
 };
 
 /* The parts before AGENT_MEMBERS are commands. RESUME carries them in this order. */

@@ -8,6 +8,7 @@
 #define ADMIN_COMMANDS(X) \
     X(status) \
     X(cli) \
+    X(agent) \
     X(backup) \
     X(backup_list) \
     X(backup_verify) \

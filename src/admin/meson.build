@@ -69,6 +69,7 @@ endforeach
 hamok = executable('hamok',
   'commands.c',
   'commands/add.c',
+  'commands/agent.c',
   'commands/backup.c',
   'commands/backup_list.c',
   'commands/backup_verify.c',
@@ -94,7 +95,7 @@ hamok = executable('hamok',
   'shard/shards.c',
   'shard/vacancy.c',
   'main.c',
-  dependencies: admin, link_depends: admin_tools, override_options: cold_options, install: true,
+  dependencies: [admin, agent], link_depends: admin_tools, override_options: cold_options, install: true,
   c_args: '-DHAMOK_VERSION="' + meson.project_version() + '"')
 
 other_names = hiredis.found() ? ['hamok-backup', 'hamok-rebalance'] : []

@@ -78,8 +78,14 @@ tls = declare_dependency(link_with: [tls_lib, durable_file_lib], include_directo
   dependencies: [base, openssl])
 
 libev = meson.get_compiler('c').find_library('ev')
+
+# Listening and connecting, which the agent shares.
+net_lib = static_library('net', files('net/bind_names.c', 'net/connector.c', 'net/name_lookup.c', 'net/socket_owner.c',
+    'net/sockets.c', 'os/file_job.c'), include_directories: root, override_options: cold_options)
+net = declare_dependency(link_with: net_lib, dependencies: [tls, disk, libev])
+
 server_arguments = ['-DHAMOK_VERSION="' + meson.project_version() + '"']
-server_dependencies = [replica, sentinel, health, startup, bootstrap_plan, config, disk, founding, handshake, tls, libev]
+server_dependencies = [replica, sentinel, health, startup, bootstrap_plan, config, disk, founding, handshake, net]
 # Sanitizers bring an allocator of their own.
 if get_option('b_sanitize') == 'none' and not get_option('fuzzing')
   server_arguments += '-DHAMOK_JEMALLOC=1'
@@ -233,16 +239,10 @@ server_sources = files(
   'monitor/source_info.c',
   'monitor/status_log.c',
   'monitor/witness_log.c',
-  'net/bind_names.c',
-  'net/connector.c',
   'net/credentials.c',
-  'net/name_lookup.c',
-  'net/socket_owner.c',
-  'net/sockets.c',
   'net/tls_worker.c',
   'os/crash.c',
   'os/exit_record.c',
-  'os/file_job.c',
   'os/fragmentation.c',
   'os/init_process.c',
   'os/memory_usage.c',

@@ -20,8 +20,10 @@ DIRECTIONS = {
     "src/lua": ["storages", "resp", "base"],
     "src/sentinel": ["resp", "base"],
     "src/health": ["base"],
+    "src/agent/core": ["resp", "base"],
+    "src/agent": ["src/agent/core", "src", "base"],
     "src/admin/core": ["src/health", "base"],
-    "src/admin": ["src/admin/core", "src/health", "base"],
+    "src/admin": ["src/admin/core", "src/agent", "src/health", "base"],
     "src/library": [],
     "src": ["src/replica", "src/sentinel", "src/health", "src/lua", "storages", "resp", "raft", "base"],
     "storages": ["resp", "base"],
@@ -29,7 +31,8 @@ DIRECTIONS = {
     "raft": ["base"],
     "base": [],
 }
-PURE = ["base", "resp", "raft", "storages", "src/lua", "src/replica", "src/sentinel", "src/health", "src/admin/core"]
+PURE = ["base", "resp", "raft", "storages", "src/lua", "src/replica", "src/sentinel", "src/health", "src/admin/core",
+        "src/agent/core"]
 
 PURE_HEADERS = set(
     """errno.h float.h inttypes.h limits.h math.h stdarg.h stdbool.h stddef.h stdint.h stdio.h

@@ -24,6 +24,7 @@ static struct options options;
 static const char **const values = options.values;
 static struct url url;
 static bool is_redis_cli; /* the options mean exactly what they mean to redis-cli */
+static bool has_login = true;
 
 static bool has(enum target_option option) {
     return values[option] != NULL;
@@ -73,7 +74,7 @@ static bool find_source(void) {
                "more than one cluster is named");
     if (count == 0 && default_setup_applies()) values[OPTION_SETUP] = DEFAULT_SETUP;
     if (has_any(OPTION_SETUP, OPTION_PORT)) return true;
-    for (size_t i = 0; i < COUNT_OF(admin_sockets) && !has(OPTION_TLS); i++) {
+    for (size_t i = 0; i < COUNT_OF(admin_sockets) && !has(OPTION_TLS) && has_login; i++) {
         if (access(admin_sockets[i], F_OK) != 0) continue;
         fprintf(stderr, "Using the node at %s\n", admin_sockets[i]);
         values[OPTION_SOCKET] = admin_sockets[i];
@@ -102,6 +103,11 @@ void target_default_to_localhost(const struct invocation *invocation) {
 
 /* --- The settings of each source. These return whether it uses TLS ---------------------------- */
 
+static _Noreturn void refuse_login(void) {
+    misuse("give the user, the password and the database to the application instead",
+           "the agent does not log in or select a database itself");
+}
+
 static bool use_url(struct target *target) {
     const char *error = url_parse(&url, bytes_of_text(values[OPTION_URL]));
     if (error != NULL)
@@ -110,6 +116,9 @@ static bool use_url(struct target *target) {
     if (!is_redis_cli)
         url_settle(&url, target->user,
                    target->password != NULL ? target->password : options_password_variable());
+    if (!has_login && options.is_argument[OPTION_URL] &&
+        (url.user[0] != '\0' || url.password[0] != '\0' || url.database > 0))
+        refuse_login();
     if (url.password[0] != '\0' && options.is_argument[OPTION_URL])
         misuse("put the password into REDISCLI_AUTH, or the whole URL into HAMOK_URL. Name a user "
                "with --user",
@@ -127,8 +136,8 @@ static bool use_url(struct target *target) {
 
 static bool use_setup(struct target *target) {
     target->seed_count = setup_list_machines(target->setup, target->seeds);
-    if (target->user == NULL) target->user = "admin";
-    if (target->password == NULL)
+    if (target->user == NULL && has_login) target->user = "admin";
+    if (target->password == NULL && has_login)
         target->password = setup_user_password(target->setup, target->user);
     if (!setup_has_tls(target->setup)) return false;
     if (!has_any(OPTION_CA, OPTION_CA_DIRECTORY))
@@ -237,6 +246,21 @@ const struct target *target_open(const struct invocation *invocation) {
     return make_target();
 }
 
+const struct target *target_open_without_login(const struct invocation *invocation) {
+    has_login = false;
+    if (!target_is_named(invocation) || has(OPTION_SOCKET))
+        misuse("name the nodes with --url, such as redis://a.example,b.example,c.example",
+               has(OPTION_SOCKET) ? "a Unix socket reaches only one node" : "no cluster is named");
+    if (has(OPTION_DATABASE)) refuse_login();
+    for (enum target_option option = OPTION_USER; option <= OPTION_PASSWORD_FILE; option++) {
+        if (options.is_argument[option]) refuse_login();
+        values[option] = NULL;
+    }
+    struct target *target = make_target();
+    target->user = target->password = NULL;
+    return target;
+}
+
 const struct target *target_of_redis_cli(const char *const *words, const struct address *address) {
     size_t count = 0, used = 1;
     while (words[count] != NULL)
@@ -273,7 +297,7 @@ static const char *sni_of(const struct target *target, const struct address *add
 }
 
 struct endpoint target_endpoint(const struct target *target, const struct address *address) {
-    const char *own = target->setup != NULL && strcmp(target->user, "admin") == 0
+    const char *own = target->setup != NULL && strcmp(target->user ?: "", "admin") == 0
                           ? setup_witness_password(target->setup, address->host)
                           : NULL;
     return (struct endpoint){.address = *address,

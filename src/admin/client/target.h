@@ -25,6 +25,9 @@ bool target_is_named(const struct invocation *invocation);
 void target_default_to_localhost(const struct invocation *invocation);
 /* It contacts no server, and ends the program if the settings are wrong. Call it once. */
 const struct target *target_open(const struct invocation *invocation);
+/* In its place, for the agent: it reads no password file, and refuses a Unix socket. A login or a
+ * database is refused on the command line, and ignored in variables. */
+const struct target *target_open_without_login(const struct invocation *invocation);
 /* In its place: the node that redis-cli would reach with these options, which end with NULL, and
  * with -h and -p for the address. No host name is verified, and neither a set-up nor a variable
  * HAMOK_* applies. NULL if a word is not one of redis-cli's connection options. */

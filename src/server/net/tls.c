@@ -321,6 +321,14 @@ struct tls_context *tls_context_create(const struct tls_settings *settings, stru
     return NULL;
 }
 
+struct tls_context *tls_context_adopt(SSL_CTX *ssl) {
+    struct tls_context *context = memory_allocate_zeroed(sizeof(*context));
+    context->ssl = ssl;
+    SSL_CTX_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
+    SSL_CTX_set_verify(ssl, SSL_CTX_get_verify_mode(ssl), keep_rejected);
+    return context;
+}
+
 void tls_context_destroy(struct tls_context *context) {
     if (context == NULL) return;
     SSL_CTX_free(context->ssl);
@@ -477,6 +485,10 @@ static void append_names(const X509 *certificate, struct buffer *out) {
 void tls_describe_names(const struct tls *tls, const char *host, struct buffer *out) {
     const X509 *other = tls->rejected != NULL ? tls->rejected : SSL_get0_peer_certificate(tls->ssl);
     if (host != NULL) buffer_append_format(out, "expected name %s; ", host);
+    if (other == NULL && SSL_get_certificate(tls->ssl) == NULL) {
+        buffer_append_format(out, "no certificate received");
+        return;
+    }
     buffer_append_format(out, other != NULL
                                   ? "its certificate names "
                                   : "no certificate received; this node's certificate names ");

@@ -35,6 +35,8 @@ struct tls_context;
 /* Reads the files. NULL with one line in `error`, which names the directive. */
 struct tls_context *tls_context_create(const struct tls_settings *settings,
                                        struct buffer *error) MUST_USE;
+/* For tls_dial() only. Takes over settings that the caller has loaded. */
+struct tls_context *tls_context_adopt(SSL_CTX *ssl);
 void tls_context_destroy(struct tls_context *context); /* NULL is allowed. */
 /* The same for another thread. */
 struct tls_context *tls_context_share(const struct tls_context *context);

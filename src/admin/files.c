@@ -71,7 +71,7 @@ static bool write_new(const char *path, struct bytes text, const struct stat *di
 }
 
 /* Some network file systems cannot sync a directory. */
-bool file_sync_directory(const char *path) {
+bool file_sync_folder(const char *path) {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     bool is_synced = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL);
     if (fd >= 0) close(fd);
@@ -84,7 +84,7 @@ static const char *parent_of(const char *path) {
 }
 
 bool file_rename(const char *from, const char *to) {
-    return rename(from, to) == 0 && file_sync_directory(parent_of(to));
+    return rename(from, to) == 0 && file_sync_folder(parent_of(to));
 }
 
 void file_replace(const char *path, struct bytes text) {

@@ -16,5 +16,5 @@ void file_replace(const char *path, struct bytes text);
 void file_remove(const char *path); /* It need not exist. */
 
 /* These two return false with errno. The second also syncs the new name's directory. */
-bool file_sync_directory(const char *path) MUST_USE;
+bool file_sync_folder(const char *path) MUST_USE;
 bool file_rename(const char *from, const char *to) MUST_USE;

@@ -30,7 +30,7 @@ static bool make_directories(const char *path) {
         slash == NULL ? "." : formatted("%.*s", slash == path ? 1 : (int)(slash - path), path);
     if (strcmp(parent, path) == 0 || !make_directories(parent)) return false;
     if (mkdir(path, 0700) != 0 && errno != EEXIST) return false;
-    return file_sync_directory(parent) || errno == EACCES;
+    return file_sync_folder(parent) || errno == EACCES;
 }
 
 static bool remove_at(int parent, const char *name) {
@@ -83,7 +83,7 @@ const char *directory_write(const char *folder, const char *name, struct bytes t
 }
 
 const char *directory_publish(const char *directory, const char *folder, const char *path) {
-    if (file_sync_directory(folder) && file_rename(folder, path)) return NULL;
+    if (file_sync_folder(folder) && file_rename(folder, path)) return NULL;
     const char *error = error_of("write", path);
     if (access(folder, F_OK) != 0) discard(directory, path); /* Only the sync has failed. */
     return error;

@@ -11,6 +11,8 @@ cluster_fixtures = declare_dependency(link_with: static_library('cluster_fixture
     'unit/fixtures/source_box.c'],
   dependencies: [base, lua51.partial_dependency(compile_args: true)],
   override_options: get_option('optimization') == '3' ? ['optimization=2'] : []))
+agent_box = declare_dependency(link_with: static_library('agent_box', 'unit/fixtures/agent_box.c', dependencies: base),
+  dependencies: agent_core)
 
 subdir('fuzz')
 if get_option('fuzzing')

@@ -11,6 +11,7 @@ endif
 # A row: what the targets link, and their names.
 fuzz_targets = [
   [admin_core, ['admin', 'backup']],
+  [agent_box, ['agent_core']],
   [bootstrap_plan, ['bootstrap_plan']],
   [config, ['config', 'config_record', 'time_text']],
   [engine, ['script']],

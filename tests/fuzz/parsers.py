@@ -3,6 +3,7 @@ SOURCES = {
     "accounts": ["storages/core/keyspace/accounts.c", "storages/core/acl/users.c"],
     "admin": [f"src/admin/core/{name}.c" for name in ("acl_lines", "address", "answer", "copy", "restore_barrier",
         "restore_plan", "sides", "text", "url", "verdict", "view")],
+    "agent_core": [f"src/agent/core/{name}.c" for name in ("link", "ping", "session")],
     "all_keys": ["src/replica/remote/all_keys.c", "storages/shards/slot_walk.c"],
     "attribute_filter": [f"storages/vector_set/attribute_{name}.c" for name in ("filter", "filter_parse", "scan")],
     "backup": ["src/admin/core/backup_catalog.c", "src/admin/core/dump_scan.c"],

@@ -1,0 +1,450 @@
+/* test_agent.c: the agent's core against scripted nodes. */
+#include <criterion/criterion.h>
+
+#include "base/memory.h"
+#include "tests/unit/fixtures/agent_box.h"
+
+static struct agent_box box;
+
+#define SEND(text) agent_box_send(&box, BYTES(text))
+#define ANSWER(size, text, more, ...)                                                              \
+    agent_box_answer(&box, (struct agent_frame){.consumed = (size),                                \
+                                                .replies = BYTES(text),                            \
+                                                .flags = AGENT_DONE | (more),                      \
+                                                __VA_ARGS__})
+#define EXPECT(buffer, expected)                                                                   \
+    do {                                                                                           \
+        const char *found = agent_box_take(&box, &box.buffer);                                     \
+        cr_expect_str_eq(found, expected, "found: %s", found);                                     \
+    } while (0)
+#define EXPECT_PART(buffer, expected)                                                              \
+    do {                                                                                           \
+        const char *found = agent_box_take(&box, &box.buffer);                                     \
+        cr_expect(strstr(found, expected) != NULL, "%s is not in: %s", expected, found);           \
+    } while (0)
+#define INVALIDATE ">2\r\n$10\r\ninvalidate\r\n_\r\n"
+
+static void start(void) {
+    agent_box_init(&box);
+    agent_box_pass(&box, AGENT_TICK_MS);
+}
+
+static void clear(void) {
+    agent_box_clear(&box);
+}
+
+/* The client has the ledger 7, and "INCR n" is in flight on node a as round 2. */
+static void start_write(uint16_t flags) {
+    start();
+    SEND("INCR n\n");
+    ANSWER(0, "", flags, .ledger = 7);
+    EXPECT(requests, "a RESUME 0 0 1 0|a ROUND 1 7 INCR n\n|a ROUND 2 7 INCR n\n|");
+}
+
+static void fail_over(void) {
+    box.nodes[2].ping = "+leader X 3\r\n";
+    agent_box_kill(&box, 'a');
+}
+
+static void block(void) {
+    agent_box_answer(&box, (struct agent_frame){.flags = AGENT_BLOCKED});
+}
+
+static void end_input(void) {
+    agent_input_ended(box.agent, box.client);
+    agent_box_serve(&box);
+}
+
+static void send_repeated(const char *text, size_t count) {
+    struct buffer data = {0};
+    while (count-- > 0)
+        buffer_append_bytes(&data, bytes_of_text(text));
+    agent_box_send(&box, buffer_bytes(&data));
+    buffer_clear(&data);
+}
+
+static void send_large_frame(uint16_t flags, uint32_t consumed) {
+    enum { SIZE = 300 * 1000 };
+    char *data = memory_allocate_zeroed(SIZE);
+    agent_box_answer(
+        &box, (struct agent_frame){.flags = flags, .consumed = consumed, .replies = {data, SIZE}});
+    memory_release(data);
+}
+
+TestSuite(agent, .fini = clear);
+
+/* --- Rounds ----------------------------------------------------------------------------------- */
+
+Test(agent, sends_whole_commands_one_round_at_a_time) {
+    start();
+    SEND("\r\n\r\n");
+    SEND("A\n*1\r\n$1\r\nB\r\n*1\r\n$1");
+    SEND("\r\nC\r\n");
+    EXPECT(requests, "a RESUME 0 0 1 0|a ROUND 1 13 A\n*1\r\n$1\r\nB\r\n|");
+    ANSWER(2, "+a\r\n", 0);
+    EXPECT(requests, "a ROUND 2 22 *1\r\n$1\r\nB\r\n*1\r\n$1\r\nC\r\n|");
+    ANSWER(22, "+b\r\n+c\r\n", AGENT_CLOSE);
+    EXPECT(replies, "+a\r\n+b\r\n+c\r\n");
+    cr_expect_null(box.client);
+    cr_expect_null(box.link);
+}
+
+Test(agent, rounds_shrink_when_the_node_ends_them_early) {
+    start();
+    send_repeated("A\n", 200 * 1000);
+    EXPECT_PART(requests, "ROUND 1 262144 ");
+    ANSWER(2, "", 0);
+    EXPECT_PART(requests, "ROUND 2 4096 ");
+    ANSWER(4096, "", 0);
+    EXPECT_PART(requests, "ROUND 3 8192 ");
+}
+
+Test(agent, a_large_command_is_one_round) {
+    start();
+    SEND("*1\r\n$1000000\r\n");
+    for (int i = 0; i < 10; i++) {
+        cr_expect(!box.client->is_paused);
+        send_repeated("x", 100 * 1000);
+    }
+    SEND("\r\nA\n");
+    EXPECT_PART(requests, "ROUND 1 1000016 ");
+}
+
+Test(agent, answers_protocol_errors_after_the_earlier_commands) {
+    static const struct {
+        const char *input, *error;
+        uint16_t flags;
+    } rows[] = {
+        {"A\n*x\r\n", "+a\r\n-ERR Protocol error: invalid multibulk length\r\n"},
+        {"A\n*1\r\n:1\r\n", "+a\r\n-ERR Protocol error: expected '$', got ':'\r\n"},
+        {"A\nB \"\n", "+a\r\n-ERR Protocol error: unbalanced quotes in request\r\n"},
+        {"A\n*1\r\n$4194305\r\n", "+a\r\n-ERR Protocol error: invalid bulk length\r\n"},
+        {"A\n*11\r\n", "+a\r\n-ERR Protocol error: unauthenticated multibulk length\r\n",
+         AGENT_NEEDS_LOGIN},
+        {"A\n*1\r\n$16385\r\n", "+a\r\n-ERR Protocol error: unauthenticated bulk length\r\n",
+         AGENT_NEEDS_LOGIN},
+    };
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        if (i > 0) clear();
+        start();
+        agent_box_send(&box, bytes_of_text(rows[i].input));
+        ANSWER(2, "+a\r\n", rows[i].flags);
+        EXPECT(requests, "a RESUME 0 0 1 0|a ROUND 1 2 A\n|a ROUND 2 0|");
+        ANSWER(0, "", rows[i].flags);
+        EXPECT(replies, rows[i].error);
+        cr_expect_null(box.client);
+    }
+}
+
+Test(agent, a_raised_limit_applies_at_once) {
+    start();
+    SEND("*1\r\n$4194305\r\n");
+    box.resumed.bulk_max *= 2;
+    ANSWER(0, "", 0);
+    EXPECT(replies, "");
+    cr_expect_not_null(box.client);
+}
+
+Test(agent, closes_a_client_whose_command_is_too_large) {
+    start();
+    box.resumed.command_max = 1000;
+    SEND("*1\r\n$2000\r\n");
+    send_repeated("x", 1000);
+    ANSWER(0, "", 0);
+    cr_expect_null(box.client);
+    EXPECT_PART(log, "client-query-buffer-limit");
+}
+
+Test(agent, pauses_a_client_that_does_not_read_but_lets_it_finish_its_pipeline) {
+    start();
+    box.is_client_stuck = true;
+    SEND("A\n");
+    send_repeated("A\n", 140 * 1000);
+    cr_expect(box.client->is_paused);
+    EXPECT_PART(requests, "ROUND 1 ");
+    send_large_frame(AGENT_DONE, 2);
+    EXPECT(requests, "");
+    cr_expect(!box.client->is_paused);
+    send_repeated("A\n", 20 * 1000);
+    EXPECT_PART(requests, "ROUND 2 ");
+}
+
+Test(agent, leaves_unread_messages_with_the_node) {
+    start();
+    SEND("S\n");
+    ANSWER(2, "", AGENT_PINNED);
+    box.is_client_stuck = true;
+    send_large_frame(0, 0);
+    cr_expect(box.link->is_paused);
+    box.is_client_stuck = false;
+    agent_box_serve(&box);
+    cr_expect(!box.link->is_paused);
+}
+
+/* --- Moves ------------------------------------------------------------------------------------ */
+
+Test(agent, repeats_the_round_on_the_new_leader_after_the_state) {
+    start();
+    SEND("A\n");
+    ANSWER(2, "", 0, .ledger = 7, .replaced = 7, .parts = {BYTES("L"), BYTES("S"), BYTES("T")});
+    SEND("B\n");
+    ANSWER(2, "", AGENT_APPENDS, .ledger = 7, .replaced = 6, .parts = {{}, BYTES("s"), BYTES("U")});
+    SEND("C\n");
+    SEND("D\n");
+    EXPECT_PART(requests, "ROUND 3 2 C\n|");
+    agent_received(box.agent, box.link, BYTES("@half a frame"));
+    fail_over();
+    EXPECT(requests, "c RESUME 4 7 2 1 LsTU|c ROUND 3 2 C\n|");
+    ANSWER(2, "+c\r\n", 0, .ledger = 7);
+    EXPECT(replies, "+c\r\n");
+    EXPECT_PART(log, "Using node c:1, the leader; moves so far: 1");
+}
+
+Test(agent, an_idle_client_moves_with_its_next_command_and_without_its_ledger) {
+    start_write(0);
+    ANSWER(7, "", 0, .ledger = 7);
+    fail_over();
+    agent_box_pass(&box, 200 * 1000);
+    EXPECT(requests, "");
+    SEND("A\n");
+    EXPECT(requests, "c RESUME 0 0 2 1|c ROUND 3 2 A\n|");
+}
+
+Test(agent, leaves_a_frozen_node_after_a_second_and_is_more_patient_with_the_next) {
+    start_write(0);
+    box.nodes[0].ping = NULL;
+    agent_box_pass(&box, 950);
+    EXPECT(requests, "");
+    agent_box_pass(&box, 500);
+    EXPECT(requests, "b RESUME 0 7 2 1|b ROUND 2 7 INCR n\n|");
+    box.nodes[1].ping = NULL;
+    agent_box_pass(&box, 1950);
+    EXPECT(requests, "");
+    agent_box_pass(&box, 500);
+    EXPECT_PART(requests, "c ROUND 2 7 ");
+}
+
+Test(agent, stays_when_all_nodes_stall_and_its_own_returns) {
+    start_write(0);
+    for (size_t i = 0; i < AGENT_BOX_SEEDS; i++)
+        box.nodes[i].ping = NULL;
+    agent_box_pass(&box, 20 * 1000);
+    box.nodes[1].ping = "+leader X 2\r\n";
+    agent_box_pass(&box, AGENT_TICK_MS);
+    box.nodes[0].ping = "+follower X 1\r\n";
+    agent_box_pass(&box, 2000);
+    ANSWER(7, ":1\r\n", 0, .ledger = 7);
+    EXPECT(requests, "");
+    EXPECT(replies, ":1\r\n");
+}
+
+Test(agent, a_closed_probe_and_a_full_node_do_not_disturb_links) {
+    start_write(0);
+    agent_box_close(&box, box.channels[0].channel);
+    box.nodes[0].ping = "-ERR max number of clients reached\r\n";
+    agent_box_pass(&box, 10 * 1000);
+    ANSWER(7, ":1\r\n", 0, .ledger = 7);
+    SEND("A\n");
+    EXPECT(requests, "a ROUND 3 2 A\n|");
+}
+
+Test(agent, closes_a_subscriber_that_has_lost_its_link) {
+    start_write(AGENT_PINNED);
+    fail_over();
+    ANSWER(7, ":1\r\n", 0, .ledger = 7);
+    EXPECT(replies, ":1\r\n");
+    cr_expect_null(box.client);
+    SEND("S\n");
+    ANSWER(2, "", AGENT_PINNED);
+    agent_box_kill(&box, 'c');
+    cr_expect_null(box.client);
+}
+
+Test(agent, invalidates_a_cache_at_the_loss_and_after_the_repeated_replies) {
+    start_write(AGENT_CACHES);
+    fail_over();
+    ANSWER(7, ":1\r\n", AGENT_CACHES, .ledger = 7);
+    EXPECT(replies, INVALIDATE ":1\r\n" INVALIDATE);
+}
+
+/* --- Errors ----------------------------------------------------------------------------------- */
+
+Test(agent, fails_new_commands_after_five_seconds) {
+    start();
+    for (char host = 'a'; host <= 'c'; host++)
+        agent_box_kill(&box, host);
+    SEND("A\n");
+    agent_box_pass(&box, 4900);
+    EXPECT(replies, "");
+    agent_box_pass(&box, 100);
+    EXPECT_PART(replies, "-CLUSTERDOWN The agent cannot use any node, so this attempt was not "
+                         "executed. a:1: refused\r\n");
+    cr_expect_null(box.client);
+}
+
+Test(agent, fails_a_round_in_doubt_a_minute_after_the_loss_and_ends_its_ledger_later) {
+    start_write(0);
+    block();
+    agent_box_pass(&box, 100 * 1000);
+    SEND("A\n");
+    for (char host = 'c'; host >= 'a'; host--)
+        agent_box_kill(&box, host);
+    agent_box_pass(&box, 59 * 1000);
+    EXPECT(replies, "");
+    agent_box_pass(&box, 1000);
+    cr_expect_eq(box.replies.data[1], 'U');
+    EXPECT_PART(replies, "may have been executed\r\n-CLUSTERDOWN");
+    box.nodes[1].is_down = false;
+    agent_box_pass(&box, 500);
+    EXPECT(requests, "b RESUME 0 7 2 1|b END 7 2|");
+}
+
+Test(agent, an_unknown_ledger_matters_only_to_a_repeated_round) {
+    start_write(0);
+    ANSWER(0, "", AGENT_NO_LEDGER);
+    EXPECT(requests, "a ROUND 3 7 INCR n\n|");
+    ANSWER(0, "", 0, .ledger = 8);
+    fail_over();
+    ANSWER(0, "", AGENT_NO_LEDGER);
+    EXPECT_PART(replies, "-UNKNOWN");
+    cr_expect_null(box.client);
+}
+
+Test(agent, asks_every_node_for_kept_replies) {
+    start_write(0);
+    fail_over();
+    ANSWER(0, "", AGENT_NOT_KEPT);
+    agent_box_pass(&box, AGENT_TICK_MS);
+    EXPECT_PART(requests, "b ROUND 2 7 ");
+    for (int i = 0; i < 200 && box.client != NULL; i++) {
+        if (box.link != NULL) ANSWER(0, "", AGENT_NOT_KEPT);
+        agent_box_pass(&box, AGENT_TICK_MS);
+    }
+    EXPECT_PART(replies, "-UNKNOWN");
+}
+
+Test(agent, a_revoked_login_leaves_the_round_in_doubt) {
+    start_write(0);
+    box.resumed.flags |= AGENT_CLOSE;
+    fail_over();
+    EXPECT_PART(replies, "-UNKNOWN");
+    cr_expect_null(box.client);
+}
+
+Test(agent, forwards_the_refusal_of_full_nodes) {
+    start();
+    for (size_t i = 0; i < AGENT_BOX_SEEDS; i++)
+        box.nodes[i].link_ping = "-ERR max number of clients reached\r\n";
+    SEND("A\n");
+    agent_box_pass(&box, 2 * AGENT_TICK_MS);
+    EXPECT(replies, "-ERR max number of clients reached\r\n");
+    cr_expect_null(box.client);
+}
+
+/* --- Clients that leave ----------------------------------------------------------------------- */
+
+Test(agent, serves_a_client_that_half_closes_across_a_move) {
+    start_write(0);
+    end_input();
+    fail_over();
+    ANSWER(7, ":1\r\n", 0, .ledger = 7);
+    EXPECT(replies, ":1\r\n");
+    EXPECT_PART(requests, "c END 7 0|");
+    cr_expect_null(box.client);
+}
+
+Test(agent, does_not_repeat_the_round_of_a_client_that_has_timed_out) {
+    start_write(0);
+    box.nodes[0].ping = NULL;
+    agent_box_pass(&box, 600);
+    end_input();
+    agent_box_pass(&box, 1000);
+    EXPECT(requests, "b RESUME 0 7 2 1|b END 7 2|");
+}
+
+Test(agent, ends_the_wait_of_a_blocked_client_that_leaves) {
+    start_write(0);
+    block();
+    end_input();
+    EXPECT(requests, "a RESUME 0 7 2 0|a END 7 2|");
+    cr_expect_null(box.link);
+}
+
+Test(agent, reports_a_reply_that_the_client_has_not_got) {
+    start_write(0);
+    box.is_client_stuck = true;
+    ANSWER(7, ":1\r\n", 0, .ledger = 7);
+    agent_box_close(&box, box.client);
+    EXPECT(requests, "a END 7 2|");
+}
+
+Test(agent, finishes_the_round_in_flight_before_it_stops) {
+    start_write(0);
+    agent_stop(box.agent);
+    agent_box_serve(&box);
+    cr_expect(!agent_has_stopped(box.agent));
+    ANSWER(7, ":1\r\n", 0, .ledger = 7);
+    EXPECT(replies, ":1\r\n");
+    cr_expect(agent_has_stopped(box.agent));
+}
+
+/* --- Nodes ------------------------------------------------------------------------------------ */
+
+Test(agent, starts_or_refuses) {
+    static const char old[] = "-ERR unknown command 'AGENT'\r\n";
+    static const struct {
+        const char *pings[AGENT_BOX_SEEDS], *log, *refusal;
+    } rows[] = {
+        {{"+follower X 1\r\n", "+leader X 2\r\n"}, "Using node b:1, the leader"},
+        {{"+witness X 1\r\n", "+follower X 2\r\n"}, "Using node b:1, a follower"},
+        {{old, "+leader X 2\r\n"}, "Using node b:1"},
+        {{NULL}, "Node a:1 is not usable: it does not answer"},
+        {{"-DENIED protected mode\r\n"}, "Node a:1 is not usable: DENIED protected mode"},
+        {{"-BUSY script\r\n"}, "Node a:1 is not usable: BUSY"},
+        {{"HTTP/1.1 400\r\n"}, "not that of a Hamok node"},
+        {{"+leader X\r\n"}, "not that of a Hamok node"},
+        {{old}, "", "an older node"},
+        {{"-NOAGENT cluster mode\r\n"}, "", "a:1: NOAGENT cluster mode"},
+        {{"+leader X 1\r\n", "+leader Y 1\r\n"}, "", "more than one cluster"},
+    };
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        if (i > 0) clear();
+        agent_box_init(&box);
+        for (size_t j = 0; j < AGENT_BOX_SEEDS; j++)
+            box.nodes[j].ping = rows[i].pings[j];
+        agent_box_pass(&box, 1200);
+        cr_expect(agent_has_started(box.agent));
+        EXPECT_PART(log, rows[i].log);
+        const struct agent_refusal *refusal = agent_refusal(box.agent);
+        cr_assert_eq(refusal == NULL, rows[i].refusal == NULL, "row %zu", i);
+        if (refusal != NULL) cr_expect(strstr(refusal->cause, rows[i].refusal), "row %zu", i);
+    }
+}
+
+Test(agent, sends_nothing_to_another_cluster) {
+    start_write(0);
+    box.nodes[1].ping = "+leader Y 2\r\n";
+    box.nodes[2].link_ping = "+leader Y 3\r\n";
+    agent_box_kill(&box, 'a');
+    agent_box_pass(&box, 3000);
+    EXPECT(requests, "");
+    EXPECT_PART(log, "Node b:1 is not usable: it belongs to another cluster");
+    cr_expect_null(agent_refusal(box.agent));
+}
+
+Test(agent, learns_a_new_member_and_forgets_an_old_one) {
+    start();
+    SEND("A\n");
+    ANSWER(2, "", 0, .replaced = 1 << AGENT_MEMBERS,
+           .parts[AGENT_MEMBERS] = BYTES("[::1]:1,127.0.0.1:1,gone:1,d:1,bad"));
+    agent_box_pass(&box, AGENT_TICK_MS);
+    for (char host = 'c'; host >= 'a'; host--)
+        agent_box_kill(&box, host);
+    box.nodes[3].ping = "+leader X 4 d:1\r\n";
+    agent_box_pass(&box, 40 * 1000);
+    SEND("B\n");
+    EXPECT_PART(requests, "d ROUND 2 2 B\n|");
+    const char *log = agent_box_take(&box, &box.log);
+    cr_expect(strstr(log, "gone:1") != NULL);
+    cr_expect(strstr(log, "127.0.0.1") == NULL && strstr(log, "::1") == NULL);
+}

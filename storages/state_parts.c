@@ -440,6 +440,30 @@ static const struct state_part loans_part = {.name = RDB_AUX_LOANS,
                                              .digest = digest_loans,
                                              .clear = clear_loans};
 
+static void save_ledgers(const struct storages *storages, struct part_writer *writer) {
+    writer->has_more =
+        ledgers_save(&storages->ledgers, writer->cursor, &writer->value, PIECE_BYTES);
+}
+
+static bool load_ledgers(struct storages *storages, struct aux_field field) {
+    return ledgers_load(&storages->ledgers, field.value);
+}
+
+static uint64_t digest_ledgers(const struct storages *storages, uint64_t digest) {
+    return ledgers_digest(&storages->ledgers, digest);
+}
+
+static void clear_ledgers(struct storages *storages) {
+    ledgers_clear(&storages->ledgers);
+}
+
+static const struct state_part ledgers_part = {.name = RDB_AUX_LEDGERS,
+                                               .cursor_size = sizeof(struct ledgers_walk),
+                                               .save = save_ledgers,
+                                               .load = load_ledgers,
+                                               .digest = digest_ledgers,
+                                               .clear = clear_ledgers};
+
 static void save_emitter(const struct storages *storages, struct part_writer *writer) {
     writer->has_more = emitter_save(storages->emitter, writer->cursor, &writer->value, PIECE_BYTES);
 }
@@ -778,6 +802,7 @@ static const struct state_part *const file_order[] = {
     &loans_part,
     &stamps_part,
     &stopped_part,
+    &ledgers_part,
 };
 
 static const struct state_part *const digest_order[] = {
@@ -804,6 +829,7 @@ static const struct state_part *const digest_order[] = {
     &loans_part,
     &stamps_part,
     &stopped_part,
+    &ledgers_part,
 };
 /* clang-format on */
 

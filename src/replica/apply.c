@@ -18,6 +18,7 @@
 #include "src/replica/state/request_record.h"
 #include "storages/core/command/restrictions.h"
 #include "storages/core/keyspace/loans.h"
+#include "storages/core/ledgers/ledgers.h"
 #include "storages/core/units/whole_unit.h"
 #include "storages/generic/intake.h"
 #include "storages/snapshot/view.h"
@@ -159,6 +160,7 @@ static void apply_entry(struct replica *replica, const char *image) {
     replica->statistics.entries_applied++;
     advance_log_time(replica, header.stamp_ms);
     if (UNLIKELY(replica->taps.is_state_new)) listening_begin_state(replica);
+    if (UNLIKELY(storages_ledgers(replica->storages)->count > 0)) apply_tend_ledgers(replica);
 
     if (header.type == ENTRY_DATA) {
         apply_data(replica, &header, image);
@@ -252,7 +254,9 @@ static void apply_unit(struct apply *apply, const struct command_record *record)
 
     struct reply reply;
     struct session *session = apply_begin_reply(apply, record, &reply);
-    bool is_skipped = UNLIKELY(apply->has_skips) && apply_skips_crashing(apply, session, &reply);
+    bool is_skipped = (UNLIKELY(record->position.round != 0) &&
+                       !apply_begin_position(apply, record, session, &reply)) ||
+                      (UNLIKELY(apply->has_skips) && apply_skips_crashing(apply, session, &reply));
     if (record->id == RECORD_EXEC) {
         /* Marked before the memory forecast below, which runs commands too. */
         apply->marker->command = ID_EXEC;
@@ -275,12 +279,15 @@ static void apply_unit(struct apply *apply, const struct command_record *record)
         apply_client_gone(apply, record);
     } else if (UNLIKELY(command_record_ends_loan(record))) {
         apply_end_loan(apply, record, &reply);
+    } else if (UNLIKELY(command_record_is_of_ledger(record))) {
+        apply_ledger_record(apply, record, session);
     } else if (record->id != RECORD_CANCELLED && !is_skipped) {
         replica_mark_running(replica, apply->ordinal + 1);
         bool has_replied = run_command(apply, record, command, session, &reply, false);
         replica_mark_running(replica, 0);
         if (UNLIKELY(!has_replied)) session_park(replica, session, record->flags & RECORD_SILENT);
     }
+    if (UNLIKELY(apply->ledger != NULL)) apply_end_position(apply);
     if (session != NULL) apply_end_reply(apply, session, &reply);
 }
 
@@ -431,7 +438,7 @@ static bool run_command(struct apply *apply, const struct command_record *record
         reply->out == &session->output)
         relay_await_count(replica, session, before.bytes);
     if (!in_transaction) apply_deliver(apply);
-    if (is_guarded) apply_finish_blocking(apply, &call, record, &undo);
+    if (is_guarded) apply_finish_blocking(apply, &call, record, session, &undo);
     if (session == NULL) {
         apply->began_ns = 0;
         return true;

@@ -149,6 +149,7 @@ bool replica_session_unsubscribe(struct replica *replica, struct session *sessio
     struct command_record fields = {.id = RECORD_CLIENT_GONE, .client = session->id};
     session_push_write(replica, session, &(struct request){.args = &name, .silent = true});
     batch_append(replica_open_batch(replica), &fields, NULL, session);
+    session->ledger.id = 0;
     session_forget_plans(session);
     sharded_forget(replica, session);
     return true;

@@ -5,11 +5,13 @@
 #include "src/replica/replay.h"
 
 #include "base/memory.h"
+#include "base/table.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/source/source_apply.h"
 #include "storages/core/effects/effects.h"
 #include "storages/core/keyspace/loans.h"
 #include "storages/core/keyspace/waiters.h"
+#include "storages/core/ledgers/ledgers.h"
 #include "storages/core/scripts/scripts.h"
 #include "storages/shards/shard_recovery.h"
 
@@ -83,7 +85,11 @@ struct storages *replay_storages(const struct replay *replay) {
 
 void replay_return_loans(struct replay *replay) {
     struct replica *replica = replay->replica;
-    if (loans_count(storages_loans(replica->storages)) == 0) return;
+    bool has_loans = loans_count(storages_loans(replica->storages)) > 0;
+    struct ledgers *ledgers = storages_ledgers(replica->storages);
+    while (ledgers->count > 0)
+        waiters_remove_ledger(storages_waiters(replica->storages), table_at(ledgers->by_id, 0));
+    if (!has_loans) return;
     for (uint32_t i = 0; i < replica->origins.count; i++)
         waiters_remove_origin(storages_waiters(replica->storages), replica->origins.at[i].id);
     storages_unit_end(replica->storages);

@@ -32,7 +32,8 @@ struct raft_position replay_position(const struct replay *replay);
 uint64_t replay_digest(const struct replay *replay);
 /* Lent until the replay ends. */
 struct storages *replay_storages(const struct replay *replay);
-/* Returns all lent elements to their keys. No entry may be applied afterwards. */
+/* Removes all ledgers, and returns all lent elements to their keys. No entry may be applied
+ * afterwards. */
 void replay_return_loans(struct replay *replay);
 void replay_destroy(struct replay *replay); /* NULL is allowed. */
 /* Destroys the replay and returns its state. */

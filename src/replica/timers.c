@@ -7,6 +7,7 @@
 #include "src/replica/search/search.h"
 #include "storages/core/keyspace/field_schedule.h"
 #include "storages/core/keyspace/waiters.h"
+#include "storages/core/ledgers/kept_replies.h"
 
 enum {
     TICK_RETRY_US = 50 * 1000, /* unless the last request was answered */
@@ -30,7 +31,13 @@ static int64_t next_tick_ms(const struct replica *replica) {
     bool is_tracked = replica->tracking.clients > 0 || replica->tracking_nodes != 0;
     if (expiry_ms > logged_ms && expiry_ms - logged_ms < EXPIRY_INTERVAL_MS && !is_tracked)
         expiry_ms = logged_ms + EXPIRY_INTERVAL_MS;
-    return storages_next_tick_ms(storages, expiry_ms);
+    int64_t tick_ms = storages_next_tick_ms(storages, expiry_ms);
+    const struct ledgers *ledgers = storages_ledgers(replica->storages);
+    if (LIKELY(ledgers->count == 0)) return tick_ms;
+    int64_t ledgers_ms = kept_replies_deadline_ms(ledgers);
+    if (ledgers->detached_count > 0 && ledgers_first(&ledgers->detached)->expires_ms < ledgers_ms)
+        ledgers_ms = ledgers_first(&ledgers->detached)->expires_ms;
+    return ledgers_ms < tick_ms ? ledgers_ms : tick_ms;
 }
 
 static void tend_ticks(struct replica *replica) {

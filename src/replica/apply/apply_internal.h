@@ -68,7 +68,11 @@ struct apply {
     uint64_t blocked_client; /* the last one that a command of this batch has blocked, or 0 */
     struct buffer undos;     /* of the elements that no client got */
     bool guards_all_pops;    /* also those that do not block */
-    struct deadline expiry;  /* of the key of a gateway's pop */
+    struct deadline expiry;  /* of the key of a pop for a gateway or a ledger */
+
+    /* ledgers.c */
+    struct ledger *ledger;          /* NULL unless the current unit has a position */
+    const struct reply *kept_reply; /* its reply, until that is kept */
 
     /* The current record. */
     struct bytes rest; /* the entry's body, from this record on */
@@ -97,9 +101,27 @@ static inline struct bytes apply_records_after(const struct apply *apply,
     return bytes_slice(apply->rest, record->size, SIZE_MAX);
 }
 
+/* --- ledgers.c -------------------------------------------------------------------------------- */
+/* Before each entry, if there are ledgers: removes those that have expired, and old replies. */
+void apply_tend_ledgers(struct replica *replica);
+void apply_ledger_record(struct apply *apply, const struct command_record *record,
+                         struct session *session);
+/* For a record with a position, when it is certain not to be deferred. Returns false if it must not
+ * run. Otherwise the ledger has advanced, and keeps the reply. */
+bool apply_begin_position(struct apply *apply, const struct command_record *record,
+                          struct session *session, struct reply *reply) MUST_USE;
+/* The current unit's reply is complete. */
+void apply_keep_reply(struct apply *apply);
+/* These require apply->ledger. */
+void apply_end_position(struct apply *apply);
+/* A part of the transaction's reply exists only on its client's node, which is another one. */
+void apply_lose_reply(struct apply *apply);
+
 /* Sends the published messages, notifications and replies to blocked clients. */
 static inline void apply_deliver(struct apply *apply) {
-    if (UNLIKELY(apply->outbox->count > 0)) replica_deliver(apply->replica);
+    if (LIKELY(apply->outbox->count == 0)) return;
+    apply_keep_reply(apply); /* The messages may follow it in the client's output. */
+    replica_deliver(apply->replica);
 }
 
 /* --- batches.c -------------------------------------------------------------------------------- */
@@ -163,7 +185,8 @@ static inline void apply_set_proposer(struct replica *replica, uint64_t origin) 
 }
 /* Whether the command needs the next two functions. */
 static inline bool apply_guards_pop(const struct apply *apply, const struct command *command) {
-    return command->blocks_on != 0 || (apply->guards_all_pops && command_pops(command));
+    return command->blocks_on != 0 ||
+           ((apply->guards_all_pops | (apply->ledger != NULL)) && command_pops(command));
 }
 /* Lets the command record in `undo` what it pops, if its client may never get the reply. Returns
  * false if the command must not run. */
@@ -172,7 +195,8 @@ bool apply_prepare_blocking(struct apply *apply, const struct command_record *re
                             struct buffer *undo);
 /* Notes whether the client is blocked, and the popped elements unless it got them. Frees `undo`. */
 void apply_finish_blocking(struct apply *apply, const struct command_call *call,
-                           const struct command_record *record, struct buffer *undo);
+                           const struct command_record *record, const struct session *session,
+                           struct buffer *undo);
 /* Returns true if the record is a speculative command (session/speculation.h) of a blocked client,
  * and does not run. */
 bool apply_skips_speculative(struct apply *apply, const struct command_record *record);

@@ -7,6 +7,7 @@
 #include "src/replica/session/client_memory.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/keyspace/waiters.h"
+#include "storages/core/ledgers/kept_replies.h"
 
 /* The client has probably given up waiting, and a push that came after the disconnect may have
  * overtaken the pop. */
@@ -31,10 +32,48 @@ static bool gateway_borrows(const struct apply *apply, const struct command_reco
            loans_are_possible(call->storages) && command_pops(call->command);
 }
 
+/* --- the pop of a ledger: every node keeps its undo, if it is the whole round ------------------
+ */
+
+static bool ledger_keeps_undo(const struct apply *apply, const struct command_call *call) {
+    return apply->ledger->is_single && !apply->ledger->is_silent && !call->in_group &&
+           command_pops(call->command);
+}
+
+static bool has_agent_left(const struct apply *apply, const struct session *session) {
+    return apply->own != NULL && (session == NULL || session->departure != DEPARTURE_NONE ||
+                                  session->ending == SESSION_ENDS_NOW);
+}
+
+static void prepare_for_ledger(struct apply *apply, struct session *session,
+                               struct command_call *call, struct buffer *undo) {
+    if (!ledger_keeps_undo(apply, call)) return;
+    bool may_return = has_agent_left(apply, session) ||
+                      (session != NULL && client_memory_expect_pop(session, call->reply));
+    call->undo = undo;
+    call->undo_bytes_max = may_return ? 0 : kept_replies_round_max(apply->ledger);
+    apply->expiry = loans_prepare(call);
+}
+
+static void finish_for_ledger(struct apply *apply, const struct command_call *call,
+                              const struct session *session, struct buffer *undo) {
+    if (!ledger_keeps_undo(apply, call) || !loans_seal_note(undo, apply->expiry)) return;
+    apply_keep_reply(apply);
+    kept_replies_note_pop(apply->ledger, undo);
+    if (has_agent_left(apply, session) || (session != NULL && call->reply->overflowed))
+        replica_withhold_reply(apply->replica, call->client);
+}
+
+/* --- any pop ---------------------------------------------------------------------------------- */
+
 bool apply_prepare_blocking(struct apply *apply, const struct command_record *record,
                             struct session *session, struct command_call *call,
                             struct buffer *undo) {
     struct replica *replica = apply->replica;
+    if (apply->ledger != NULL) {
+        prepare_for_ledger(apply, session, call, undo);
+        return true;
+    }
     bool blocks = call->command->blocks_on != 0, borrows = gateway_borrows(apply, record, call);
     /* A client that wants no reply discards the elements on purpose. */
     if (!blocks && (apply->remote != NULL ? !borrows : (record->flags & RECORD_SILENT) != 0))
@@ -83,11 +122,14 @@ static void lend_to_gateway(struct apply *apply, const struct command_call *call
 }
 
 void apply_finish_blocking(struct apply *apply, const struct command_call *call,
-                           const struct command_record *record, struct buffer *undo) {
+                           const struct command_record *record, const struct session *session,
+                           struct buffer *undo) {
     if (call->is_parked && storages_level(apply->replica->storages) >= LEVEL_OF_SPECULATION)
         apply->blocked_client = record->client;
     if (gateway_borrows(apply, record, call)) lend_to_gateway(apply, call);
-    if (undo->size > 0 && apply->remote != NULL)
+    if (apply->ledger != NULL)
+        finish_for_ledger(apply, call, session, undo);
+    else if (undo->size > 0 && apply->remote != NULL)
         apply_remote_keep_undo(apply, record->db, undo);
     else if (undo->size > 0 && (call->is_deaf || call->reply->overflowed))
         keep_undo(apply, record->db, buffer_bytes(undo));
@@ -121,10 +163,14 @@ void apply_end_loan(struct apply *apply, const struct command_record *record, st
     if (loan != NULL) {
         bool is_taken = record->id == RECORD_TAKE;
         struct bytes undo = bytes_slice(buffer_bytes(&loan->note), LOAN_HEAD_SIZE, SIZE_MAX);
-        if (is_taken && apply->own != NULL &&
-            !replica_answer_lent(replica, loan->client, record->client) && undo.size > 0)
+        struct ledger_holder holder = {loan->origin, loan->client};
+        bool has_ledger = ledgers_find_holder(storages_ledgers(replica->storages), holder) != NULL;
+        bool is_unheard = is_taken && apply->own != NULL &&
+                          !replica_answer_lent(replica, loan->client, record->client);
+        if (is_unheard && !has_ledger && undo.size > 0)
             keep_undo(apply, (uint8_t)loan->note.data[LOAN_ID_SIZE], undo);
         waiters_end_loan(storages_waiters(replica->storages), loan, is_taken);
+        if (is_unheard && has_ledger) replica_withhold_reply(replica, holder.client);
     }
     return_recalled(apply, record);
 }

@@ -42,7 +42,8 @@ struct session *apply_begin_reply(struct apply *apply, const struct command_reco
 
 void apply_review_script(struct apply *apply, struct session *session,
                          const struct request *request, struct reply *reply, size_t mark) {
-    bool is_last = session != NULL ? session->queue.count == 0 : apply_remote_may_repeat(apply);
+    bool is_last = session != NULL ? session->queue.count == 0 && apply->ledger == NULL
+                                   : apply_remote_may_repeat(apply);
     is_last &= storages_unit(apply->replica->storages)->stop == UNIT_NOT_STOPPED;
     if (!usage_polls_review_script(apply->replica, reply, mark, is_last && !request->in_group))
         return;

@@ -83,7 +83,10 @@ static const struct command *take_command(struct apply *apply,
     if (transaction->is_guarded && has_client && (command->flags & COMMAND_PUBSUB) != 0)
         plan_subscriptions(apply, command, record);
     /* A read runs only where its reply is needed. */
-    return command->place == COMMAND_LOG || has_client || apply->remote != NULL ? command : NULL;
+    if (command->place == COMMAND_LOG || has_client || apply->remote != NULL) return command;
+    if (LIKELY(apply->ledger == NULL)) return NULL;
+    if (command->flags & (COMMAND_READS_INDEX | COMMAND_MAY_BE_DEFERRED)) apply_lose_reply(apply);
+    return reply_is_discarded(&transaction->reply) ? NULL : command;
 }
 
 /* A HELLO in the transaction changes the protocol when it is queued or, under a guard, when it
@@ -116,6 +119,8 @@ const struct command *transaction_take(struct apply *apply, const struct command
             run_own(apply, record);
         else if (apply->remote != NULL)
             apply_remote_cut_reply(apply);
+        else if (apply->ledger != NULL)
+            apply_lose_reply(apply);
         return NULL;
     case RECORD_LITERAL:
         copy_literal(&transaction->reply, record);
@@ -190,6 +195,7 @@ void transaction_end(struct apply *apply) {
     if (apply->unit.is_open) apply_end_whole_unit(apply, transaction->session, &transaction->reply);
     storages_unit_end(replica->storages);
     apply_deliver(apply);
+    if (UNLIKELY(apply->ledger != NULL)) apply_end_position(apply);
     replica_mark_running(replica, 0);
 
     struct session *session = transaction->session;

@@ -14,6 +14,7 @@
 #include "base/table.h"
 #include "src/replica/cluster/cluster_internal.h"
 #include "storages/core/keyspace/waiters.h"
+#include "storages/core/ledgers/ledgers.h"
 #include "storages/core/subscribers/emitter.h"
 
 /* A leader is in touch with each node once a heartbeat. */
@@ -68,7 +69,8 @@ static bool has_listeners(const struct replica *replica) {
     uint32_t topics = 0;
     for (int kind = 0; kind < TOPIC_KINDS; kind++)
         topics += emitter_topics(emitter, kind);
-    return topics > 0 || waiters_count(storages_waiters(replica->storages)) > 0;
+    return topics > 0 || waiters_count(storages_waiters(replica->storages)) > 0 ||
+           storages_ledgers(replica->storages)->count > 0;
 }
 
 /* A busy node is alive, although it answers nothing. */

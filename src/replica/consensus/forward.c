@@ -227,7 +227,7 @@ static void release_attachments(struct batch *batch) {
     for (uint32_t i = 0; i < batch->count; i++) {
         struct session *session = batch->slots[i].session;
         if (session == NULL) continue;
-        session->subscribed_sealed |= session->subscribed_ever;
+        session->subscribed_sealed |= session->subscribed_ever | session->ledger.may_hold;
         if (session->queue.unsealed_writes == 0) continue;
         /* A postponed client's later writes wait for the end of CLIENT PAUSE, and stay unsealed. */
         if (UNLIKELY(session->is_postponed))

@@ -103,7 +103,9 @@ bool arrival_append(struct session *session, struct batch *batch,
     size_t before = total_size(args, 0, large), behind = total_size(args, large + 1, count);
     size_t head = COMMAND_RECORD_SIZE + (size_t)4 * count + before;
     size_t room = (size_t)(args[large].data - arrival->data);
-    bool fits = lies_in(arrival, args[large]) && before + behind <= SMALL_TOTAL &&
+    size_t tail = args[large].size + behind + round_position_size(&fields->position);
+    bool fits = lies_in(arrival, bytes_of(args[large].data, tail)) &&
+                before + behind <= SMALL_TOTAL &&
                 ENTRY_HEADER_SIZE + batch->body_size + head <= room;
     if (!fits) return false;
 
@@ -115,6 +117,6 @@ bool arrival_append(struct session *session, struct batch *batch,
     for (uint32_t i = 0; i < count; i++)
         at = i == large ? at + args[large].size : put(at, kept[i]);
     memory_release(aside);
-    batch_note_record(batch, head + args[large].size + behind, session);
+    batch_note_record(batch, head + tail, session);
     return true;
 }

@@ -9,6 +9,7 @@
  * until this node's RECORD_TAKE is applied. */
 #include "base/memory.h"
 #include "base/table.h"
+#include "src/replica/ledger/proposals.h"
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/session_internal.h"
@@ -34,6 +35,18 @@ void session_park(struct replica *replica, struct session *session, bool silent)
     replica_client_recount(session); /* It has not popped anything. */
     session->parked_successor = NULL;
     if (UNLIKELY(replica->successor != NULL)) session_redirect_parked(replica, session);
+}
+
+void session_resume_parked(struct replica *replica, struct session *session,
+                           const struct command *command, bool silent) {
+    session->last_command = command;
+    session_park(replica, session, silent);
+}
+
+void replica_withhold_reply(struct replica *replica, uint64_t client) {
+    struct session *session = replica_find_session(replica, client);
+    if (session != NULL) session_leave_ledger(replica, session);
+    ledger_propose_return(replica, client);
 }
 
 /* The command was counted when it began to wait; that it failed shows only now. It is the last one,
@@ -117,6 +130,8 @@ void replica_note_loan(struct replica *replica, const struct letter *letter) {
                                     .user = RECORD_OF_NOBODY};
     batch_append(replica_open_batch(replica), &fields, NULL, NULL);
     if (takes) session->loan = fields.client;
+    if (!takes && session != NULL && session->ledger.may_hold)
+        session_leave_ledger(replica, session);
 }
 
 bool replica_answer_lent(struct replica *replica, uint64_t client, uint64_t loan) {
@@ -162,6 +177,7 @@ static bool proposals_may_take(const struct replica *replica, uint64_t loan) {
 static void release(struct replica *replica, struct session *session, const char *error,
                     bool ends) {
     forget_loan(session);
+    if (session->ledger.may_hold && !session->follows) session_leave_ledger(replica, session);
     bool silent = reply_queue_first(&session->queue)->silent;
     struct reply reply = {.out = silent ? NULL : &session->output,
                           .protocol = session->protocol,

@@ -11,6 +11,7 @@
 #include "src/replica/session/run.h"
 #include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/allowance.h"
+#include "storages/core/ledgers/ledgers.h"
 #include "storages/core/structures/scan_memory.h"
 
 enum {
@@ -592,7 +593,8 @@ void replica_client_stop_counting(struct session *session) {
 
 uint64_t replica_clients_memory(const struct replica *replica) {
     return replica->client_memory.allocated_bytes + replica_cursors_memory(replica) +
-           replica->remote_bytes + replica->scans->bytes;
+           replica->remote_bytes + replica->scans->bytes +
+           storages_ledgers(replica->storages)->kept_bytes;
 }
 
 uint64_t replica_owed_memory(const struct replica *replica) {

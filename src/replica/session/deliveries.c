@@ -61,6 +61,8 @@ static void take_letter(struct replica *replica, const struct letter *letter) {
         replica_write_line(replica, letter);
     else if (letter->kind == LETTER_MOVED)
         hand_over(replica, letter);
+    else if (letter->kind == LETTER_UNDO && letter->text.size == 0)
+        replica_withhold_reply(replica, letter->client);
     else if (letter->kind == LETTER_UNDO)
         replica_give_back(replica, (uint8_t)letter->channel.data[0], letter->text);
     else

@@ -62,7 +62,9 @@ static void cancel_in(struct batch *batch, struct session *session) {
         bool in_group = at[7] & RECORD_IN_GROUP;
         bool own = batch->slots[i].session == session;
         if (!in_group) cancelling_group = own && (at[7] & RECORD_GROUP);
-        if (own || (in_group && cancelling_group)) store_u16(at + 4, RECORD_CANCELLED);
+        bool is_owed = at[7] & RECORD_OWED;
+        if ((own && !is_owed) || (in_group && cancelling_group))
+            store_u16(at + 4, RECORD_CANCELLED);
         if (own) {
             batch->slots[i].session = NULL;
             session_let_go(session);
@@ -109,6 +111,7 @@ void session_note_gone(struct replica *replica, struct session *session) {
     if (!is_gone_record_owed(session) && !is_in_open_batch) return;
     append_gone(replica_open_batch(replica), session);
     session->subscribed_sealed = false;
+    session->ledger.id = 0;
 }
 
 /* The replies to a subscriber's remaining commands depend on its subscriptions. */
@@ -143,6 +146,11 @@ void replica_order_departures(struct replica *replica) {
         if (!session->memory.is_parsing) session_order_departure(replica, session);
     }
     session_list_clear(&replica->departing);
+}
+
+void session_leave_ledger(struct replica *replica, struct session *session) {
+    session_end(session, SESSION_ENDS_NOW);
+    session_mark_dirty(replica, session);
 }
 
 void session_end_subscriber(struct replica *replica, struct session *session) {

@@ -113,6 +113,12 @@ void session_wait_for_last(struct session *session) {
     session->is_departure_ordered = false;
 }
 
+void session_await_record(struct replica *replica, struct session *session) {
+    const struct bytes name = BYTES("agent");
+    session_push_write(replica, session, &(struct request){.args = &name, .silent = true});
+    session_wait_for_last(session);
+}
+
 void session_keep_group_cases(struct replica *replica, struct session *session) {
     struct bytes rest = buffer_bytes(&session->multi);
     for (struct command_record record; command_record_take(&rest, &record);)

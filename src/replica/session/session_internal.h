@@ -348,6 +348,16 @@ static inline bool replica_pause_is_open(const struct replica *replica) {
 void session_park(struct replica *replica, struct session *session, bool silent);
 /* Forgets that it was about to wait, or waits, for something to read. */
 void session_stop_following(struct replica *replica, struct session *session);
+/* The session has resumed a ledger whose command is blocked. */
+void session_resume_parked(struct replica *replica, struct session *session,
+                           const struct command *command, bool silent);
+/* The client's reply stays unsent, so that a ledger's pop can be put back. It may have no session.
+ */
+void replica_withhold_reply(struct replica *replica, uint64_t client);
+/* Closes an agent's connection without another reply. The agent then resumes its ledger. */
+void session_leave_ledger(struct replica *replica, struct session *session);
+/* Pushes the write for a record of ledger/proposals.h. Nothing is parsed until it is applied. */
+void session_await_record(struct replica *replica, struct session *session);
 /* Ends what has lasted long enough; when that is due next, by this node's clock. */
 void replica_tend_followers(struct replica *replica);
 void replica_release_followers(struct replica *replica); /* This node learns nothing any more. */

@@ -3,6 +3,7 @@
 #include "src/replica/session/rights.h"
 #include "src/replica/snapshot/snapshot_internal.h"
 #include "storages/core/keyspace/waiters.h"
+#include "storages/core/ledgers/kept_replies.h"
 #include "storages/core/scripts/scripts.h"
 #include "storages/core/units/whole_unit.h"
 #include "storages/search/index/host.h"
@@ -47,6 +48,7 @@ void replica_replace_state(struct replica *replica, struct applied_state state) 
     *storages_statistics(replica->storages) = *storages_statistics(old);
     storages_take_followers(replica->storages, old);
     if (continues) whole_unit_continue(replica->storages, old);
+    kept_replies_take_over(storages_ledgers(replica->storages), storages_ledgers(old));
     storages_take_garbage(replica->storages, old);
     watches_lose(&replica->watches, replica->storages);
     replica_lose_tracked(replica);

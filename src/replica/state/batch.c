@@ -10,13 +10,21 @@
 #include "storages/core/keyspace/storages.h"
 
 /* No record has room for so many arguments. */
-enum { RESTRICTIONS_SHIFT = 30 };
+enum { RESTRICTIONS_SHIFT = 30, HAS_POSITION = 1 << 29 };
 
 size_t command_record_size(const struct bytes *args, uint32_t count) {
     size_t size = COMMAND_RECORD_SIZE + (size_t)4 * count;
     for (uint32_t i = 0; i < count; i++)
         size += args[i].size;
     return size;
+}
+
+static void write_position(char *at, const struct round_position *position) {
+    store_u64(at, position->round);
+    store_u32(at + 8, position->start);
+    store_u32(at + 12, position->end);
+    store_u32(at + 16, position->queued);
+    at[20] = position->has_multi;
 }
 
 char *command_record_write_head(char *at, const struct command_record *fields,
@@ -34,6 +42,11 @@ char *command_record_write_head(char *at, const struct command_record *fields,
         store_u32(sizes + (size_t)4 * i, (uint32_t)args[i].size);
         size += args[i].size;
     }
+    if (UNLIKELY(fields->position.round != 0)) {
+        store_u32(at + 20, load_u32(at + 20) | HAS_POSITION);
+        write_position(at + size, &fields->position);
+        size += ROUND_POSITION_SIZE;
+    }
     store_u32(at, (uint32_t)size);
     return sizes + (size_t)4 * arguments;
 }
@@ -45,6 +58,21 @@ void command_record_write(char *at, const struct command_record *fields, const s
         if (args[i].size > 0) memcpy(bytes, args[i].data, args[i].size);
         bytes += args[i].size;
     }
+}
+
+/* Takes the position, if there is one, off the `rest` of the record. */
+static bool read_position(struct command_record *record, size_t *rest) {
+    if ((record->count & HAS_POSITION) == 0) return true;
+    record->count &= ~(uint32_t)HAS_POSITION;
+    if (*rest < ROUND_POSITION_SIZE) return false;
+    *rest -= ROUND_POSITION_SIZE;
+    const char *at = record->sizes + *rest;
+    struct round_position position = {load_u64(at), load_u32(at + 8), load_u32(at + 12),
+                                      load_u32(at + 16), at[20] != 0};
+    record->position = position;
+    return position.round != 0 && position.start < position.end &&
+           (record->flags & RECORD_IN_GROUP) == 0 && record->id != RECORD_ALLOWANCE &&
+           position.queued <= (record->flags & RECORD_GROUP ? record->count : 0);
 }
 
 enum error command_record_read(struct bytes body, struct command_record *record) {
@@ -62,17 +90,17 @@ enum error command_record_read(struct bytes body, struct command_record *record)
         .size = size,
         .sizes = at + COMMAND_RECORD_SIZE,
     };
+    size_t rest = size - COMMAND_RECORD_SIZE;
     if (record->flags & RECORD_GROUP) {
         record->bytes = record->sizes;
         /* Its count is not one of arguments, so no record that has arguments may get here. */
         bool may_open = record->id == RECORD_EXEC || record->id == RECORD_CANCELLED;
-        return may_open && size == COMMAND_RECORD_SIZE ? ERROR_NONE : ERROR_MALFORMED;
+        return may_open && read_position(record, &rest) && rest == 0 ? ERROR_NONE : ERROR_MALFORMED;
     }
-    size_t rest = size - COMMAND_RECORD_SIZE;
     if (UNLIKELY(record->count > rest / 4)) {
         record->restrictions = (uint8_t)(record->count >> RESTRICTIONS_SHIFT);
         record->count &= (1u << RESTRICTIONS_SHIFT) - 1;
-        if (record->count > rest / 4) return ERROR_MALFORMED;
+        if (!read_position(record, &rest) || record->count > rest / 4) return ERROR_MALFORMED;
     }
     rest -= (size_t)4 * record->count;
     record->bytes = record->sizes + (size_t)4 * record->count;
@@ -93,9 +121,16 @@ void command_record_arguments(const struct command_record *record, struct bytes 
     }
 }
 
+/* Search indexes and watches are each node's own. */
+static bool is_logged_read(const struct command_record *record, const struct command *command) {
+    return record->position.round != 0 &&
+           (command->flags & (COMMAND_READS_INDEX | COMMAND_NO_MULTI)) == 0;
+}
+
 static enum error validate_command(const struct command_record *record,
                                    const struct command *command, bool in_group) {
-    bool placed = command->place == COMMAND_LOG || (in_group && command->place == COMMAND_READ);
+    bool placed = command->place == COMMAND_LOG ||
+                  (command->place == COMMAND_READ && (in_group || is_logged_read(record, command)));
     bool fits = command->run != NULL && command_arity_fits(command, record->count + 1);
     bool spoken = (record->flags & RECORD_PROTOCOL) >= 2;
     return placed && fits && spoken ? ERROR_NONE : ERROR_MALFORMED;
@@ -137,6 +172,12 @@ enum error command_record_validate(const struct command_record *record,
     case RECORD_DECLINE:
         valid = !in_group && !opens_group && record->count == 0;
         break;
+    case RECORD_LEDGER_OPEN:
+    case RECORD_LEDGER_RESUME:
+    case RECORD_LEDGER_END:
+    case RECORD_LEDGER_RETURN:
+        valid = !in_group && record->count == 2 && load_u32(record->sizes) == LEDGER_NUMBERS_SIZE;
+        break;
     case RECORD_CLIENT_GONE:
         valid = !in_group && record->count == 0;
         break;
@@ -154,7 +195,7 @@ enum error command_record_validate(const struct command_record *record,
         return validate_command(record, command, in_group);
     }
     }
-    return valid ? ERROR_NONE : ERROR_MALFORMED;
+    return valid && (record->position.round == 0 || opens_group) ? ERROR_NONE : ERROR_MALFORMED;
 }
 
 bool batch_find_command(const char *image, uint32_t ordinal, struct command_record *record) {
@@ -326,6 +367,7 @@ void batch_append(struct batch *batch, const struct command_record *fields,
     CHECK(batch->number == 0);
     size_t size = fields->flags & RECORD_GROUP ? COMMAND_RECORD_SIZE
                                                : command_record_size(args, fields->count);
+    size += round_position_size(&fields->position);
     if (batch->body_capacity - batch->body_size < size) batch_grow(batch, size);
     command_record_write(batch->image + ENTRY_HEADER_SIZE + batch->body_size, fields, args);
     batch_note_record(batch, size, session);
@@ -431,11 +473,13 @@ static bool is_kept(const struct command_record *record) {
     return record->id == RECORD_ALLOWANCE || (record->flags & RECORD_OWED) != 0;
 }
 
-static size_t size_without_commands(struct bytes body) {
+static size_t size_without_commands(struct bytes body, bool is_sealed) {
     size_t size = 0;
     for (struct command_record record; command_record_take(&body, &record);)
         if ((record.flags & RECORD_IN_GROUP) == 0)
-            size += is_kept(&record) ? record.size : COMMAND_RECORD_SIZE;
+            size += is_kept(&record) || (is_sealed && (record.flags & RECORD_GROUP) != 0)
+                        ? record.size
+                        : COMMAND_RECORD_SIZE;
     return size;
 }
 
@@ -443,9 +487,9 @@ static size_t size_without_commands(struct bytes body) {
 size_t batch_drop_commands(struct batch *batch) {
     if (batch == NULL || batch->count == 0) return 0;
     struct bytes rest = batch_body(batch);
-    size_t size = size_without_commands(rest), dropped = rest.size - size;
-    if (dropped < size) return 0;
     bool is_sealed = batch->number != 0;
+    size_t size = size_without_commands(rest, is_sealed), dropped = rest.size - size;
+    if (dropped < size) return 0;
     struct chunk *chunk = chunk_create(ENTRY_HEADER_SIZE + size);
     if (is_sealed) memcpy(chunk->data, batch->image, ENTRY_HEADER_SIZE);
     char *at = chunk->data + ENTRY_HEADER_SIZE;

@@ -15,6 +15,7 @@
  *                 From LEVEL_OF_RESTRICTIONS on, a script has its restrictions in the two top bits
  *       24   4*n  their sizes
  *              …  their bytes, one after the other
+ *             21  if the third bit from the top of the field at 20 is set: its round_position
  *
  * The name is not stored: args[0] of a decoded record is the row's name.
  *
@@ -91,6 +92,11 @@ enum command_record_id {
      * reply is 1, or 0 if that had ended before. */
     RECORD_TAKE = 0xfffa,
     RECORD_DECLINE = 0xfffb,
+    /* From LEVEL_OF_LEDGERS on, with two arguments: ledger/proposals.h. */
+    RECORD_LEDGER_OPEN = 0xfffc,
+    RECORD_LEDGER_RESUME = 0xfffd,
+    RECORD_LEDGER_END = 0xfffe,
+    RECORD_LEDGER_RETURN = 0xffff,
 };
 
 /* Ids of pub/sub commands. */
@@ -113,6 +119,19 @@ enum { BATCH_FOLLOWS = 1 << 16 };
 /* The user of a record that no client sent: neither memory nor rights refuse it. */
 static const uint32_t RECORD_OF_NOBODY = UINT32_MAX;
 
+/* The place of a command or transaction in an agent's round (docs/internals/agent.md). */
+struct round_position {
+    uint64_t round;      /* 0: the record has no position */
+    uint32_t start, end; /* in bytes */
+    /* EXEC: it also covers so many +QUEUED, and the +OK of its MULTI. */
+    uint32_t queued;
+    bool has_multi;
+};
+enum { ROUND_POSITION_SIZE = 21 };
+
+/* The first argument of a ledger's record. */
+enum { LEDGER_NUMBERS_SIZE = 3 * 8 };
+
 struct command_record {
     uint16_t id;
     uint8_t db, flags;
@@ -122,7 +141,12 @@ struct command_record {
     uint32_t size;        /* of the whole record */
     const char *sizes;    /* count times u32 */
     const char *bytes;
+    struct round_position position;
 };
+
+static inline size_t round_position_size(const struct round_position *position) {
+    return position->round == 0 ? 0 : ROUND_POSITION_SIZE;
+}
 
 /* Empty if it has none. Not for a record that opens a group. */
 static inline struct bytes command_record_first_argument(const struct command_record *record) {
@@ -136,9 +160,9 @@ static inline struct bytes allowance_record_gate(const struct command_record *re
                        SIZE_MAX);
 }
 
-/* The size a record will have. */
+/* The size of a record without a position. */
 size_t command_record_size(const struct bytes *args, uint32_t count);
-/* Writes a record of command_record_size() bytes. */
+/* Writes a record of command_record_size() bytes, and its position. */
 void command_record_write(char *at, const struct command_record *fields, const struct bytes *args);
 /* The same but for the arguments' bytes, which belong where it returns, one after the other. */
 char *command_record_write_head(char *at, const struct command_record *fields,
@@ -168,11 +192,15 @@ static inline bool command_record_ends_loan(const struct command_record *record)
     return record->id == RECORD_TAKE || record->id == RECORD_DECLINE;
 }
 
+static inline bool command_record_is_of_ledger(const struct command_record *record) {
+    return record->id >= RECORD_LEDGER_OPEN;
+}
+
 /* A command outside of a transaction, or a transaction's first record. */
 static inline bool command_record_begins_unit(const struct command_record *record) {
     return record->id != RECORD_CANCELLED && record->id != RECORD_CLIENT_GONE &&
            record->id != RECORD_ALLOWANCE && !command_record_ends_loan(record) &&
-           (record->flags & RECORD_IN_GROUP) == 0;
+           !command_record_is_of_ledger(record) && (record->flags & RECORD_IN_GROUP) == 0;
 }
 /* Record `ordinal` of an entry, if it is such a one. */
 bool batch_find_command(const char *image, uint32_t ordinal, struct command_record *record);

@@ -88,6 +88,14 @@ enum replica_planted {
     REPLICA_PLANTED_NO_LOANS = 1u << 31,   /* any origin's push serves a blocked client at once */
 };
 
+/* The same for agents: replica_config.planted_agent. */
+enum agent_planted {
+    AGENT_PLANTED_NO_HOLDER_CHECK = 1 << 0,     /* a former holder's records still run */
+    AGENT_PLANTED_REPLIES_ON_ONE_NODE = 1 << 1, /* only the holder's node keeps them */
+    AGENT_PLANTED_RETURN_AFTER_RESUME = 1 << 2, /* a former holder puts a pop back */
+    AGENT_PLANTED_RECREATE_LEDGER = 1 << 3,     /* RESUME opens an unknown ledger */
+};
+
 /* One command that was carried out for a client of this node. Lent for the call. */
 struct replica_observed {
     const struct command *command;
@@ -241,6 +249,7 @@ struct replica_config {
     uint32_t planted_source;  /* enum source_planted */
     uint32_t planted_journal; /* enum journal_planted */
     uint32_t planted_witness; /* enum witness_planted */
+    uint32_t planted_agent;   /* enum agent_planted */
     uint32_t planted_memory;  /* enum memory_planted */
     struct shard_config shards;
     struct search_config search;

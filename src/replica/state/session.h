@@ -142,6 +142,23 @@ struct session_order {
     uint64_t input_bytes, since_us;
 };
 
+enum ledger_result {
+    LEDGER_DONE,
+    LEDGER_PENDING,    /* the record is not applied yet, or has failed */
+    LEDGER_FULL,       /* there are LEDGERS_MAX, and all have a holder */
+    LEDGER_UNKNOWN,    /* the user has no such ledger, or the epoch or the round is too low */
+    LEDGER_INCOMPLETE, /* this node lacks the round's replies, or the undo of its pop */
+};
+
+/* An agent's connection: ledger/proposals.h. */
+struct session_ledger {
+    uint64_t id; /* of the ledger that it holds; 0: none */
+    uint32_t user;
+    uint32_t offset; /* the bytes of the resumed round that had run */
+    uint8_t result;  /* enum ledger_result, of its last record */
+    bool may_hold;   /* it has proposed to hold one, so the log has to learn of its end */
+};
+
 /* "Written by" names the owners of the fields after it, which tests/purity/owners.py enforces. */
 struct session {
     /* Written by: clients.c, ../server/ */
@@ -262,7 +279,10 @@ struct session {
     uint64_t keys_hash;       /* BCAST: of those permissions */
 
     /* Written by: session/, consensus/forward.c */
-    bool subscribed_sealed; /* the cluster may know that it subscribes: its end has to be told */
+    bool subscribed_sealed; /* it may subscribe or hold a ledger in the log, which needs its end */
+
+    /* Written by: ledger/, apply/ledgers.c, session/lifetime.c, clients.c */
+    struct session_ledger ledger;
 
     /* Written by: state/task.c, shards/catalog_wait.c, clients.c */
     struct task *task;  /* of the command that waits for its reply (task.h); or NULL */

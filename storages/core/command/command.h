@@ -170,7 +170,8 @@ struct command_call {
      * yet. Out, if not NULL: the answer may be discarded, and this gives back what was taken. */
     const struct bytes *serves;
     bool is_parked;
-    bool is_deaf; /* its client is gone */
+    bool is_deaf;            /* its client is gone */
+    uint32_t undo_bytes_max; /* beyond it, `undo` is freed and becomes NULL; 0: no limit */
     struct buffer *undo;
     /* Out: CLIENT UNBLOCK found nobody who waits for a key. This client may wait for something that
      * only its own node knows of: the caller ends that, and answers whether there was any. */

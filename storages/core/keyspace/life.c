@@ -144,6 +144,7 @@ struct storages *storages_create_with(const struct storages_catalog *catalog, ui
     storages->waiters = waiters_create(storages);
     storages->followers = waiters_create(storages);
     storages->loans = loans_create(storages->hash_seed);
+    storages->ledgers = (struct ledgers){.hash_seed = hash_seed, .watch = &storages->meter.watch};
     return storages;
 }
 
@@ -203,12 +204,20 @@ struct emitter *storages_emitter(struct storages *storages) {
 
 void storages_remove_client(struct storages *storages, uint64_t origin, uint64_t client) {
     emitter_remove_client(storages->emitter, origin, client);
+    struct ledger *ledger =
+        ledgers_find_holder(&storages->ledgers, (struct ledger_holder){origin, client});
+    if (ledger != NULL) ledger_detach(ledger, storages->now_ms);
     waiters_remove_client(storages->waiters, origin, client);
 }
 
 void storages_remove_origin(struct storages *storages, uint64_t origin) {
     emitter_remove_origin(storages->emitter, origin);
+    ledgers_detach_origin(&storages->ledgers, origin, storages->now_ms);
     waiters_remove_origin(storages->waiters, origin);
+}
+
+struct ledgers *storages_ledgers(struct storages *storages) {
+    return &storages->ledgers;
 }
 
 void storages_tell_changes(struct storages *storages, bool tells) {
@@ -431,6 +440,7 @@ void storages_check(struct storages *storages) {
     emitter_check(storages->emitter);
     waiters_check(storages->waiters);
     waiters_check(storages->followers);
+    ledgers_check(&storages->ledgers);
     if (storages->slot_index != NULL) slot_index_check(storages->slot_index);
     for (unsigned db = 0; db < storages->databases_allocated; db++) {
         const struct database *database = &storages->databases[db];

@@ -312,15 +312,42 @@ void loans_return_recalled(struct storages *storages) {
     if (loans->proposer != 0) loans->proposer = PROPOSER_NONE;
 }
 
+/* --- pops that only nodes remember ------------------------------------------------------------ */
+
+enum { SEAL_SIZE = 8 + 1 }; /* the expiry */
+
+bool loans_seal_note(struct buffer *note, struct deadline expiry) {
+    if (note->size <= LOAN_HEAD_SIZE) return note->size == 0;
+    growth_watch_reserve(NULL, note, SEAL_SIZE);
+    buffer_append_u64(note, (uint64_t)expiry.at_ms);
+    wire_put_u8(note, expiry.is_date);
+    return true;
+}
+
+void loans_return_note(struct storages *storages, struct bytes note) {
+    if (note.size < LOAN_HEAD_SIZE + SEAL_SIZE) return;
+    size_t size = note.size - SEAL_SIZE;
+    struct loan loan = {.expiry = {.at_ms = (int64_t)load_u64(note.data + size),
+                                   .is_date = note.data[note.size - 1] != 0},
+                        .note = {.data = (char *)(uintptr_t)note.data, .size = size}};
+    return_elements(storages, &loan);
+    if (storages->loans->proposer != 0) storages->loans->proposer = PROPOSER_NONE;
+}
+
+struct buffer loans_detach_note(struct loan *loan) {
+    struct buffer note = loan->note;
+    loan->note = (struct buffer){0};
+    buffer_append(&loan->note, note.data, LOAN_HEAD_SIZE);
+    return note;
+}
+
 /* --- the keyspace ----------------------------------------------------------------------------- */
 
 void loans_note_flush(struct loans *loans, uint8_t db) {
     for (struct loan *loan = loans->oldest; loan != NULL; loan = loan->newer) {
         if (db_of(loan) != db) continue;
-        struct buffer head = {0};
-        buffer_append(&head, loan->note.data, LOAN_HEAD_SIZE);
-        buffer_clear(&loan->note);
-        loan->note = head;
+        struct buffer note = loans_detach_note(loan);
+        buffer_clear(&note);
     }
 }
 

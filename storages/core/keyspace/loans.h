@@ -65,6 +65,16 @@ bool loans_are_recalled(const struct loans *loans);
 /* Newest first, which restores the order of a list. */
 void loans_return_recalled(struct storages *storages);
 
+/* --- pops that only nodes remember (ledgers/kept_replies.h) ---------------------------------- */
+
+/* After a pop with loans_prepare() and without loans_lend(): whether it has removed elements. If
+ * so, `note` is what loans_return_note() needs, or is empty if it exceeded call->undo_bytes_max. */
+bool loans_seal_note(struct buffer *note, struct deadline expiry);
+/* The elements return like those of a recalled loan. `note` is untrusted. */
+void loans_return_note(struct storages *storages, struct bytes note);
+/* The caller owns the result. The loan has no undo afterwards. */
+struct buffer loans_detach_note(struct loan *loan);
+
 /* --- the keyspace ----------------------------------------------------------------------------- */
 
 void loans_note_flush(struct loans *loans, uint8_t db);

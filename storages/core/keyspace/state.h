@@ -10,6 +10,7 @@
 #include "storages/core/keyspace/deadlines.h"
 #include "storages/core/keyspace/key_usage.h"
 #include "storages/core/keyspace/view_hooks.h"
+#include "storages/core/ledgers/ledgers.h"
 #include "storages/core/scripts/libraries.h"
 #include "storages/core/scripts/scripts.h"
 #include "storages/core/structures/database_set.h"
@@ -111,6 +112,7 @@ struct storages {
     struct scripts scripts;
     int64_t script_time_us; /* script_clock.h: the last time that a script saw in the log, or 0 */
     struct stopped_units stopped_units;
+    struct ledgers ledgers;
     struct libraries libraries;
     struct users users;
     struct edit_history edits[EDIT_SCOPES];

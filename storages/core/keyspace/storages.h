@@ -116,6 +116,7 @@ void storages_tell_changes(struct storages *storages, bool tells);
 /* The call, or what its script has called, was carried out: letters say that its client was shown
  * the keys that the call names, if `command` reads. */
 void storages_note_reads(struct command_call *call, const struct command *command);
+struct ledgers *storages_ledgers(struct storages *storages);
 /* Who waits for keys (waiters.h): in the whole cluster; and those clients of this node who only
  * wait to read, of whom the state knows nothing. */
 struct waiters *storages_waiters(struct storages *storages);

@@ -18,6 +18,7 @@
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/whole_databases.h"
+#include "storages/core/ledgers/kept_replies.h"
 
 enum { SILENT_MAX = 1024 }; /* more than a log has origins, remote ones included */
 
@@ -93,6 +94,12 @@ _Static_assert(offsetof(struct waiter, client) == offsetof(struct waiter, origin
 static struct waiter *find_client(const struct waiters *waiters, uint64_t origin, uint64_t client) {
     uint64_t id[2] = {origin, client};
     return table_get(waiters->clients, bytes_of(id, sizeof(id)));
+}
+
+/* NULL unless its client is an agent's. */
+static struct ledger *ledger_of(const struct waiters *waiters, const struct waiter *waiter) {
+    return ledgers_find_holder(&waiters->storages->ledgers,
+                               (struct ledger_holder){waiter->origin, waiter->client});
 }
 
 static char *waiter_arguments(const struct waiter *waiter) {
@@ -414,6 +421,13 @@ static void answer_end(struct waiters *waiters, const struct waiter *waiter, enu
     buffer_clear(text);
 }
 
+/* The answer replaces that of a recalled loan. */
+static void begin_keeping(struct ledger *ledger, struct reply *reply) {
+    kept_replies_reset(ledger);
+    if (!ledger->is_single) kept_replies_lose(ledger);
+    kept_replies_begin(ledger, reply);
+}
+
 static void tell_loan(struct waiters *waiters, const struct waiter *waiter, struct bytes note,
                       struct bytes answer) {
     struct outbox *outbox = storages_outbox(waiters->storages);
@@ -436,10 +450,13 @@ static void dismiss(struct waiters *waiters, struct waiter *waiter, const char *
     resume_waiting(waiters, waiter);
     struct buffer text = {0};
     struct reply reply = answer_begin(waiters, waiter, &text);
+    struct ledger *ledger = ledger_of(waiters, waiter);
+    if (ledger != NULL) begin_keeping(ledger, &reply);
     if (error == NULL)
         reply_null_array(&reply);
     else
         reply_error(&reply, error);
+    if (ledger != NULL) kept_replies_end(ledger, &reply, waiters->storages->now_ms);
     answer_end(waiters, waiter, LETTER_ANSWER, &text);
     remove_waiter(waiters, waiter);
 }
@@ -692,6 +709,15 @@ static bool may_borrow(const struct waiters *waiters, const struct waiter *waite
                                             : !loans_is_proposer(storages->loans, waiter->origin);
 }
 
+/* The undo stays with the ledger, so a LETTER_UNDO without text says that this node's client has
+ * not got the answer. */
+static void answer_holder(struct waiters *waiters, const struct waiter *waiter,
+                          struct ledger *ledger, const struct reply *reply, struct buffer *text) {
+    bool is_heard = reply->out != NULL && reply->out != &ledger->kept.replies;
+    if (!is_heard) buffer_clear(text);
+    answer_end(waiters, waiter, is_heard ? LETTER_ANSWER : LETTER_UNDO, text);
+}
+
 /* The waiter's command runs once more. Its client hears the answer before it hears of what the
  * command has changed. False: there is no answer yet, since those before it left nothing. */
 static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes key) {
@@ -699,7 +725,9 @@ static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes k
     uint64_t letters_before = outbox->count;
     struct buffer text = {0}, undo = {0};
     struct waiter_answer answer = served_answer(waiters, waiter, &text);
+    struct ledger *ledger = ledger_of(waiters, waiter);
     bool borrows = may_borrow(waiters, waiter);
+    bool keeps_undo = ledger != NULL && command_pops(waiter->command);
     struct bytes *args = take_arguments(waiter);
     struct command_call call = {
         .command = waiter->command,
@@ -716,10 +744,14 @@ static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes k
         .only_reads = waiters == waiters->storages->followers,
         .in_group = true, /* the unit ends behind all that are served */
         .serves = &key,
-        .undo = answer.needs_undo || borrows ? &undo : NULL,
+        .undo = answer.needs_undo || borrows || keeps_undo ? &undo : NULL,
+        .undo_bytes_max =
+            keeps_undo && !borrows && !answer.needs_undo ? kept_replies_round_max(ledger) : 0,
     };
-    struct deadline expiry = borrows ? loans_prepare(&call) : no_deadline;
+    struct deadline expiry = borrows || keeps_undo ? loans_prepare(&call) : no_deadline;
+    if (ledger != NULL) begin_keeping(ledger, &answer.reply);
     bool is_returned = run_or_return(&call);
+    if (ledger != NULL) kept_replies_end(ledger, &answer.reply, call.now_ms);
     const struct loan *loan =
         borrows ? loans_lend(&call, expiry, !loans_is_proposer(call.storages->loans, call.origin))
                 : NULL;
@@ -732,10 +764,18 @@ static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes k
         outbox_advance(outbox, letters_before);
         return true;
     }
-    if (undo.size == 0) buffer_clear(&undo);
+    if (keeps_undo && !borrows && loans_seal_note(&undo, expiry))
+        kept_replies_note_pop(ledger, &undo);
+    if (undo.size == 0 || ledger != NULL) buffer_clear(&undo);
     if (call.is_parked) {
+        if (ledger != NULL) kept_replies_lose(ledger);
         if (answer.reply.out != NULL) buffer_clear(answer.reply.out);
         return false;
+    }
+    if (ledger != NULL) {
+        answer_holder(waiters, waiter, ledger, &answer.reply, &text);
+        outbox_advance(outbox, letters_before);
+        return true;
     }
     if (is_returned) {
         buffer_clear(&text);
@@ -798,6 +838,12 @@ static struct wait_link *first_unlent(struct wait_key *key) {
     return link;
 }
 
+static bool is_unreachable(const struct waiters *waiters, const struct waiter *waiter) {
+    const struct ledger *ledger = ledger_of(waiters, waiter);
+    return (ledger != NULL && !ledger_is_held(ledger)) ||
+           (UNLIKELY(waiters->silent_count > 0) && waiters_is_silent(waiters, waiter->origin));
+}
+
 /* Those who wait for a key of another type stay, but for those who need the key. */
 static void serve_key(struct waiters *waiters, struct wait_key *key) {
     struct wait_link *next;
@@ -810,8 +856,7 @@ static void serve_key(struct waiters *waiters, struct wait_key *key) {
         struct waiter *waiter = link->waiter;
         bool fits = is_there && waiter->command->blocks_on == item_type(item);
         if ((!fits && !needs_key(waiter)) || waiter->is_lent) continue;
-        if (UNLIKELY(waiters->silent_count > 0) && waiters_is_silent(waiters, waiter->origin))
-            continue;
+        if (is_unreachable(waiters, waiter)) continue;
         struct bytes group = group_of(waiter);
         if (group.data != NULL && !waiter->retries && is_spent(&spent, group)) continue;
         bool is_served = serve(waiters, waiter, key_name(key));
@@ -846,6 +891,11 @@ void waiters_serve(struct storages *storages) {
 
 void undo_add(struct command_call *call, struct bytes argument) {
     if (LIKELY(call->undo == NULL)) return;
+    if (call->undo_bytes_max != 0 && call->undo->size + argument.size > call->undo_bytes_max) {
+        buffer_clear(call->undo);
+        call->undo = NULL;
+        return;
+    }
     growth_watch_reserve(&call->storages->meter.watch, call->undo,
                          sizeof(uint32_t) + argument.size);
     buffer_append_u32(call->undo, (uint32_t)argument.size);
@@ -879,6 +929,13 @@ size_t waiters_memory_of(const struct waiters *waiters, uint64_t origin, uint64_
            sum_sizes(waiter_arguments(waiter) + (size_t)4 * (waiter->first - 1), waiter->keys);
 }
 
+const struct command *waiters_command_of(const struct waiters *waiters, uint64_t origin,
+                                         uint64_t client) {
+    const struct waiter *waiter =
+        waiters->first == NULL ? NULL : find_client(waiters, origin, client);
+    return waiter == NULL ? NULL : waiter->command;
+}
+
 bool waiters_first_key(const struct waiters *waiters, uint64_t origin, uint64_t client,
                        struct bytes *key) {
     const struct waiter *waiter = find_client(waiters, origin, client);
@@ -899,9 +956,23 @@ void waiters_allow_loan(struct waiters *waiters, uint64_t origin, uint64_t clien
     if (waiter != NULL) waiter->borrows = true;
 }
 
+/* After a flush, the loan has nothing to return. */
+static void keep_undo(struct ledger *ledger, struct loan *loan) {
+    struct buffer undo = loans_detach_note(loan);
+    if (loans_seal_note(&undo, loan->expiry)) kept_replies_note_pop(ledger, &undo);
+    buffer_clear(&undo);
+}
+
 void waiters_end_loan(struct waiters *waiters, struct loan *loan, bool is_taken) {
     struct waiter *waiter =
         loan->has_waiter ? find_client(waiters, loan->origin, loan->client) : NULL;
+    struct ledger *ledger = waiter == NULL ? NULL : ledger_of(waiters, waiter);
+    if (ledger != NULL && !is_taken) {
+        ledger_detach(ledger, waiters->storages->now_ms);
+        resume_waiting(waiters, waiter);
+        return;
+    }
+    if (ledger != NULL) keep_undo(ledger, loan);
     if (is_taken)
         loans_take(waiters->storages, loan);
     else
@@ -952,9 +1023,17 @@ void waiters_set_silent(struct waiters *waiters, uint64_t origin, bool is_silent
         if (waiter->origin == origin) wake(waiters, waiter);
 }
 
+/* An agent may resume the ledger on another node. */
+static void note_gone(struct waiters *waiters, struct waiter *waiter) {
+    if (ledger_of(waiters, waiter) != NULL)
+        resume_waiting(waiters, waiter);
+    else
+        remove_waiter(waiters, waiter);
+}
+
 void waiters_remove_client(struct waiters *waiters, uint64_t origin, uint64_t client) {
     struct waiter *waiter = find_client(waiters, origin, client);
-    if (waiter != NULL) remove_waiter(waiters, waiter);
+    if (waiter != NULL) note_gone(waiters, waiter);
 }
 
 void waiters_remove_origin(struct waiters *waiters, uint64_t origin) {
@@ -962,9 +1041,34 @@ void waiters_remove_origin(struct waiters *waiters, uint64_t origin) {
     if (waiters_is_silent(waiters, origin)) forget_silent(waiters, silent_place(waiters, origin));
     for (struct waiter *waiter = waiters->first; waiter != NULL; waiter = next) {
         next = waiter->next;
-        if (waiter->origin == origin) remove_waiter(waiters, waiter);
+        if (waiter->origin == origin) note_gone(waiters, waiter);
     }
     loans_recall_origin(waiters->storages, origin);
+}
+
+/* The holder is part of the order of the heap. */
+void waiters_pass_ledger(struct waiters *waiters, struct ledger *ledger,
+                         struct ledger_holder holder) {
+    struct waiter *waiter = find_client(waiters, ledger->holder.origin, ledger->holder.client);
+    struct waiter *other = find_client(waiters, holder.origin, holder.client);
+    if (other != NULL && other != waiter) remove_waiter(waiters, other);
+    ledger_hold(ledger, holder, waiters->storages->now_ms);
+    if (waiter == NULL) return;
+    resume_waiting(waiters, waiter);
+    if (is_in_heap(waiter)) heap_remove(waiters, waiter);
+    (void)table_remove(waiters->clients, table_find(waiters->clients, waiter_name(waiter)));
+    waiter->origin = holder.origin;
+    waiter->client = holder.client;
+    waiter->is_deaf = false;
+    (void)table_add(waiters->clients, waiter);
+    if (is_in_heap(waiter)) heap_add(waiters, waiter);
+    wake(waiters, waiter);
+}
+
+void waiters_remove_ledger(struct waiters *waiters, struct ledger *ledger) {
+    struct waiter *waiter = find_client(waiters, ledger->holder.origin, ledger->holder.client);
+    if (waiter != NULL) remove_waiter(waiters, waiter);
+    ledger_remove(ledger);
 }
 
 uint32_t waiters_count(const struct waiters *waiters) {
@@ -1158,7 +1262,7 @@ void waiters_check(const struct waiters *waiters) {
 uint32_t waiters_neglected(const struct waiters *waiters) {
     uint32_t count = 0;
     for (const struct waiter *waiter = waiters->first; waiter != NULL; waiter = waiter->next) {
-        bool is_silent = waiters_is_silent(waiters, waiter->origin);
+        bool is_silent = is_unreachable(waiters, waiter);
         for (uint32_t i = 0; i < waiter->keys && !is_silent && !waiter->is_lent; i++) {
             const struct wait_key *key = waiter->links[i].key;
             const struct item *item =

@@ -10,6 +10,9 @@
  * A pop in another origin's entry is only a loan (loans.h). The waiter is then *lent*: it keeps its
  * place, but is neither served nor timed out until the loan ends.
  *
+ * The waiter of a ledger's holder (ledgers/ledgers.h) lasts as long as that ledger. It is not
+ * served while the ledger is detached, and every node keeps its answer.
+ *
  * Whoever only wants to read (XREAD) takes nothing from others. So he waits on his own node alone:
  * among its *followers*, who are served by the same steps, and are no part of the state.
  *
@@ -19,6 +22,8 @@
 #include "storages/core/keyspace/keyspace.h"
 #include "storages/core/structures/settings.h"
 
+struct ledger;
+struct ledger_holder;
 struct loan;
 struct waiter;
 struct waiters;
@@ -93,6 +98,9 @@ struct waiters_answers {
 void waiters_lend_answers(struct waiters *waiters, struct waiters_answers answers);
 /* The bytes that a waiting client's command takes; 0 if the client does not wait. */
 size_t waiters_memory_of(const struct waiters *waiters, uint64_t origin, uint64_t client);
+/* NULL if the client is not blocked. */
+const struct command *waiters_command_of(const struct waiters *waiters, uint64_t origin,
+                                         uint64_t client);
 /* The first key on which a client is blocked, lent until it is unblocked. False if it is not. */
 bool waiters_first_key(const struct waiters *waiters, uint64_t origin, uint64_t client,
                        struct bytes *key);
@@ -113,6 +121,11 @@ bool waiters_have_silent(const struct waiters *waiters);
 /* The client is gone, or all of the origin's are. Their loans are recalled. */
 void waiters_remove_client(struct waiters *waiters, uint64_t origin, uint64_t client);
 void waiters_remove_origin(struct waiters *waiters, uint64_t origin);
+/* Gives the ledger, and its waiter if it has one, to this holder. A loan is recalled. */
+void waiters_pass_ledger(struct waiters *waiters, struct ledger *ledger,
+                         struct ledger_holder holder);
+/* Removes the ledger with its waiter. */
+void waiters_remove_ledger(struct waiters *waiters, struct ledger *ledger);
 uint32_t waiters_count(const struct waiters *waiters);
 /* The keys on which clients are blocked: anywhere in the cluster, or in XREAD on this node. */
 struct blocking_keys {

@@ -131,6 +131,7 @@ enum {
 #define RDB_AUX_WAITERS "hamok-waiters"
 /* Popped elements that no client has got yet (loans.h). After the waiters. */
 #define RDB_AUX_LOANS "hamok-loans"
+#define RDB_AUX_LEDGERS "hamok-ledgers"
 #define RDB_AUX_EMITTER "hamok-emitter"
 #define RDB_AUX_SCRIPT "hamok-script"
 #define RDB_AUX_EVAL_SCRIPT "hamok-eval-script"

@@ -1,0 +1,260 @@
+/* ledgers.c: applies the records that open, resume and end a ledger, and keeps a record of an
+ * agent's round from running twice (docs/internals/agent.md). */
+#include "src/replica/apply/apply_internal.h"
+#include "src/replica/ledger/proposals.h"
+#include "storages/core/acl/users.h"
+#include "storages/core/keyspace/waiters.h"
+#include "storages/core/ledgers/kept_replies.h"
+
+enum { EXPIRED_BY_ENTRY = 1024 };
+
+static struct ledger_holder sender_of(const struct apply *apply,
+                                      const struct command_record *record) {
+    return (struct ledger_holder){apply->header.origin, record->client};
+}
+
+static bool is_from_holder(const struct apply *apply, const struct command_record *record,
+                           const struct ledger *ledger) {
+    return ledger->holder.origin == apply->header.origin && ledger->holder.client == record->client;
+}
+
+static const struct command *blocked_command(struct replica *replica, const struct ledger *ledger) {
+    return waiters_command_of(storages_waiters(replica->storages), ledger->holder.origin,
+                              ledger->holder.client);
+}
+
+static void begin_round(struct ledger *ledger, uint64_t round) {
+    ledger->round = round;
+    ledger->offset = 0;
+    kept_replies_reset(ledger);
+}
+
+/* --- limits ----------------------------------------------------------------------------------- */
+
+/* A part of what clients may use. */
+static size_t kept_bytes_max(const struct replica *replica) {
+    enum { LEAST = 1 << 20, MOST = 256 << 20 };
+    uint64_t share = replica->client_memory.limit.total_bytes / 4;
+    return share == 0 || share > MOST ? MOST : share < LEAST ? LEAST : share;
+}
+
+void apply_tend_ledgers(struct replica *replica) {
+    struct storages *storages = replica->storages;
+    struct ledgers *ledgers = storages_ledgers(storages);
+    int64_t now_ms = storages_now_ms(storages);
+    for (uint32_t i = 0; i < EXPIRED_BY_ENTRY && ledgers->detached_count > 0; i++) {
+        struct ledger *oldest = ledgers_first(&ledgers->detached);
+        if (oldest->expires_ms > now_ms) break;
+        waiters_remove_ledger(storages_waiters(storages), oldest);
+    }
+    ledgers->kept_bytes_max = kept_bytes_max(replica);
+    kept_replies_trim(ledgers, now_ms);
+}
+
+/* A held ledger costs its user a connection. A detached one costs nothing, so these get only a
+ * small part of the smallest member's memory. */
+static bool has_too_many_detached(const struct apply *apply, const struct ledgers *ledgers) {
+    enum { MEMORY_SHARE = 32 };
+    uint64_t share = apply->meter->limit.process_bytes / MEMORY_SHARE / sizeof(struct ledger);
+    return ledgers->detached_count > 0 &&
+           (ledgers->count >= LEDGERS_MAX || (share != 0 && ledgers->detached_count > share));
+}
+
+/* Removes the oldest detached ledgers of the user with the most, enough to pay for the search. */
+static void make_room(struct apply *apply, struct ledgers *ledgers) {
+    const struct ledger_user *user = ledgers_most_detached(ledgers);
+    struct ring *next = ledgers->detached.next;
+    for (uint32_t left = user->detached / 64 + 1; left > 0;) {
+        struct ledger *ledger = (struct ledger *)next;
+        next = next->next;
+        if (ledger->user != user) continue;
+        waiters_remove_ledger(storages_waiters(apply->replica->storages), ledger);
+        left--;
+    }
+}
+
+/* --- OPEN, RESUME, END and RETURN ------------------------------------------------------------- */
+
+/* Its link may stay open for long if the agent cannot reach this node. */
+static void dismiss_holder(struct apply *apply, const struct command_record *record,
+                           const struct ledger *ledger) {
+    struct replica *replica = apply->replica;
+    if (ledger->holder.origin != replica->proposer.origin || is_from_holder(apply, record, ledger))
+        return;
+    struct session *holder = replica_find_session(replica, ledger->holder.client);
+    if (holder != NULL && holder->ledger.id == ledger->id) session_leave_ledger(replica, holder);
+}
+
+static enum ledger_result open_ledger(struct apply *apply, const struct command_record *record,
+                                      struct session *session) {
+    struct storages *storages = apply->replica->storages;
+    struct ledgers *ledgers = storages_ledgers(storages);
+    if (has_too_many_detached(apply, ledgers)) make_room(apply, ledgers);
+    if (ledgers->count >= LEDGERS_MAX) return LEDGER_FULL;
+    uint64_t id = apply_seed(apply) >> 2;
+    while (id == 0 || ledgers_find(ledgers, id) != NULL)
+        id++;
+    waiters_pass_ledger(storages_waiters(storages), ledgers_add(ledgers, id, record->user),
+                        sender_of(apply, record));
+    if (session != NULL) session->ledger.id = id;
+    return LEDGER_DONE;
+}
+
+static enum ledger_result resume_ledger(struct apply *apply, const struct command_record *record,
+                                        struct ledger *ledger, struct session *session) {
+    struct replica *replica = apply->replica;
+    struct ledger_request request = ledger_request_of(record);
+    const struct command *blocked = blocked_command(replica, ledger);
+    if (request.epoch <= ledger->epoch || request.round < ledger->round ||
+        (blocked != NULL && request.round != ledger->round))
+        return LEDGER_UNKNOWN;
+    dismiss_holder(apply, record, ledger);
+    ledger->epoch = request.epoch;
+    if (request.round > ledger->round) begin_round(ledger, request.round);
+    waiters_pass_ledger(storages_waiters(replica->storages), ledger, sender_of(apply, record));
+    if (session == NULL) return LEDGER_DONE;
+    if (blocked == NULL && ledger->offset > 0 && ledger->kept.is_lost) return LEDGER_INCOMPLETE;
+
+    session->ledger.id = ledger->id;
+    session->ledger.offset = ledger->offset;
+    if (blocked != NULL)
+        session_resume_parked(replica, session, blocked, ledger->is_silent);
+    else
+        replica_client_push(replica, session, buffer_bytes(&ledger->kept.replies));
+    return LEDGER_DONE;
+}
+
+static bool has_popped_in(const struct ledger *ledger, uint64_t round) {
+    return ledger->has_popped && ledger->round == round;
+}
+
+/* The proposer may not have applied the pop yet, and only nodes have its undo. So the first END
+ * freezes a ledger with an unread pop, and its proposer then sends another one with the undo. */
+static enum ledger_result end_ledger(struct apply *apply, const struct command_record *record,
+                                     struct ledger *ledger, struct session *session) {
+    struct replica *replica = apply->replica;
+    struct ledger_request request = ledger_request_of(record);
+    dismiss_holder(apply, record, ledger);
+    if (has_popped_in(ledger, request.round) && request.undo.size == 0) {
+        ledger->epoch = UINT64_MAX;
+        ledger_detach(ledger, storages_now_ms(replica->storages));
+        if (apply->own == NULL || ledger->kept.undo.size == 0) return LEDGER_INCOMPLETE;
+        if (session != NULL) session_await_record(replica, session);
+        request.undo = buffer_bytes(&ledger->kept.undo);
+        ledger_propose_end_as(replica, session, record->client, record->user, &request);
+        return LEDGER_PENDING;
+    }
+    if (has_popped_in(ledger, request.round)) {
+        loans_return_note(replica->storages, request.undo);
+        replica->statistics.given_back += apply->own != NULL;
+    }
+    waiters_remove_ledger(storages_waiters(replica->storages), ledger);
+    return LEDGER_DONE;
+}
+
+/* After a RESUME, another node may have sent the reply. */
+static void return_pop(struct apply *apply, const struct command_record *record,
+                       struct ledger *ledger) {
+    struct replica *replica = apply->replica;
+    struct ledger_request request = ledger_request_of(record);
+    bool may_return = is_from_holder(apply, record, ledger) ||
+                      INJECTED(replica->config.planted_agent, AGENT_PLANTED_RETURN_AFTER_RESUME);
+    if (!may_return || !has_popped_in(ledger, request.round)) return;
+    loans_return_note(replica->storages, request.undo);
+    replica->statistics.given_back += apply->own != NULL;
+    begin_round(ledger, ledger->round);
+}
+
+static enum ledger_result run_record(struct apply *apply, const struct command_record *record,
+                                     struct session *session) {
+    struct replica *replica = apply->replica;
+    if (record->id == RECORD_LEDGER_OPEN) return open_ledger(apply, record, session);
+    struct ledgers *ledgers = storages_ledgers(replica->storages);
+    uint64_t id = ledger_request_of(record).id;
+    struct ledger *ledger = ledgers_find(ledgers, id);
+    if (ledger == NULL && record->id == RECORD_LEDGER_RESUME &&
+        INJECTED(replica->config.planted_agent, AGENT_PLANTED_RECREATE_LEDGER)) {
+        ledger = ledgers_add(ledgers, id, record->user);
+        ledger_detach(ledger, storages_now_ms(replica->storages));
+    }
+    if (ledger == NULL || ledger->user->number != record->user) return LEDGER_UNKNOWN;
+    if (record->id == RECORD_LEDGER_RESUME) return resume_ledger(apply, record, ledger, session);
+    if (record->id == RECORD_LEDGER_END) return end_ledger(apply, record, ledger, session);
+    return_pop(apply, record, ledger);
+    return LEDGER_DONE;
+}
+
+void apply_ledger_record(struct apply *apply, const struct command_record *record,
+                         struct session *session) {
+    struct replica *replica = apply->replica;
+    if (apply->remote != NULL || storages_level(replica->storages) < LEVEL_OF_LEDGERS) return;
+    enum ledger_result result = run_record(apply, record, session);
+    if (session != NULL) session->ledger.result = (uint8_t)result;
+    storages_unit_end(replica->storages);
+    apply_set_proposer(replica, apply->header.origin);
+    apply_deliver(apply);
+}
+
+/* --- a record of a round ---------------------------------------------------------------------- */
+
+/* The ledger in which the record may run, or NULL (invariant 1). */
+static struct ledger *ledger_of(struct apply *apply, const struct command_record *record) {
+    struct replica *replica = apply->replica;
+    const struct round_position *position = &record->position;
+    struct ledger *ledger =
+        ledgers_find_holder(storages_ledgers(replica->storages), sender_of(apply, record));
+    if (ledger == NULL || !ledger_is_held(ledger) || record->id == RECORD_CANCELLED ||
+        (record->user != ledger->user->number && record->user != USER_OPERATOR) ||
+        blocked_command(replica, ledger) != NULL)
+        return NULL;
+    bool is_next = position->round == ledger->round
+                       ? position->start == ledger->offset
+                       : position->round > ledger->round && position->start == 0;
+    return is_next ? ledger : NULL;
+}
+
+bool apply_begin_position(struct apply *apply, const struct command_record *record,
+                          struct session *session, struct reply *reply) {
+    struct replica *replica = apply->replica;
+    const struct round_position *position = &record->position;
+    struct ledger *ledger = ledger_of(apply, record);
+    if (ledger == NULL) {
+        if (session != NULL) session_leave_ledger(replica, session);
+        *reply = (struct reply){.protocol = reply->protocol};
+        return INJECTED(replica->config.planted_agent, AGENT_PLANTED_NO_HOLDER_CHECK);
+    }
+    if (position->start == 0) begin_round(ledger, position->round);
+    ledger->offset = position->end;
+    ledger->is_single = position->start == 0;
+    ledger->is_silent = (record->flags & RECORD_SILENT) != 0;
+    ledger->has_popped = false;
+
+    /* The session's part of the apply expects that its reply goes to its output or nowhere. */
+    if (session != NULL
+            ? reply->out == NULL && !ledger->is_silent
+            : INJECTED(replica->config.planted_agent, AGENT_PLANTED_REPLIES_ON_ONE_NODE))
+        kept_replies_lose(ledger);
+    if (position->has_multi) kept_replies_append(ledger, BYTES("+OK\r\n"));
+    for (uint32_t i = 0; i < position->queued; i++)
+        kept_replies_append(ledger, BYTES("+QUEUED\r\n"));
+    kept_replies_begin(ledger, reply);
+    apply->ledger = ledger;
+    apply->kept_reply = record->id == RECORD_EXEC ? &apply->transaction.reply : reply;
+    return true;
+}
+
+void apply_keep_reply(struct apply *apply) {
+    if (apply->kept_reply == NULL) return;
+    kept_replies_end(apply->ledger, apply->kept_reply, storages_now_ms(apply->replica->storages));
+    apply->kept_reply = NULL;
+}
+
+void apply_end_position(struct apply *apply) {
+    apply_keep_reply(apply);
+    apply->ledger = NULL;
+}
+
+void apply_lose_reply(struct apply *apply) {
+    kept_replies_lose(apply->ledger);
+    apply->transaction.reply.out = NULL;
+}

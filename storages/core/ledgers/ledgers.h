@@ -1,0 +1,104 @@
+/* ledgers.h: how far the connections of `hamok agent` have run (docs/internals/agent.md).
+ * Replicated state, apart from the fields that belong to kept_replies.h.
+ *
+ * This file knows no blocked clients; keyspace/waiters.c connects the two.
+ *
+ * Pure; owned by the storages. Times are log time. */
+#pragma once
+
+#include "resp/reply.h"
+#include "storages/core/structures/growth_watch.h"
+#include "storages/core/structures/ring.h"
+
+enum { LEDGERS_MAX = 100 * 1000, LEDGER_EXPIRY_MS = 120 * 1000 };
+
+/* The totals of one user's ledgers. At a limit, the user with the most gives way. */
+struct ledger_user {
+    uint32_t number;
+    uint32_t count, detached;
+    size_t kept_bytes;
+};
+
+struct ledger_holder {
+    uint64_t origin, client;
+};
+
+/* What this node has of a ledger's round. */
+struct kept_replies {
+    struct reply_guard guard; /* first: the guard is cast to this struct */
+    struct ring ring;         /* by age; it is in no ring while a reply is being written */
+    struct buffer replies;    /* of the bytes [0, offset) of the round */
+    struct buffer undo;       /* loans_seal_note(); may be empty although the round has popped */
+    size_t mark;              /* where the current reply begins, if it is written elsewhere */
+    size_t counted_bytes;
+    int64_t since_ms;
+    bool is_lost; /* `replies` is empty instead of complete */
+};
+
+struct ledger {
+    struct ring ring; /* first: it is cast to this struct */
+    struct ledgers *ledgers;
+    struct ledger_user *user;
+    uint64_t id, epoch;
+    struct ledger_holder holder; /* the last one if it is detached; origin 0: none */
+    int64_t expires_ms;          /* 0 while it has a holder */
+    uint64_t round;
+    uint64_t changes; /* of the round's replies: equal counts mean equal replies */
+    uint32_t offset;
+    bool is_single;  /* one record has run in the round */
+    bool is_silent;  /* the last one has no reply */
+    bool has_popped; /* the single one has removed elements, and they are not lent */
+    struct kept_replies kept;
+};
+
+struct ledgers {
+    struct table *by_id, *by_holder, *users; /* NULL until the first ledger */
+    uint64_t hash_seed;
+    uint32_t count, detached_count;
+    struct ring held, detached; /* each in the order in which they became so */
+
+    /* kept_replies.c */
+    struct ring kept;
+    size_t kept_bytes, kept_bytes_max;
+    struct growth_watch *watch;
+};
+
+void ledgers_clear(struct ledgers *ledgers);
+void ledgers_check(const struct ledgers *ledgers);
+
+/* NULL if there is none. */
+struct ledger *ledgers_find(const struct ledgers *ledgers, uint64_t id);
+/* Also finds a detached ledger, by its last holder. */
+struct ledger *ledgers_find_holder(const struct ledgers *ledgers, struct ledger_holder holder);
+
+static inline bool ledger_is_held(const struct ledger *ledger) {
+    return ledger->expires_ms == 0;
+}
+
+/* The first of `held` or `detached`, or NULL. */
+static inline struct ledger *ledgers_first(const struct ring *ring) {
+    return (struct ledger *)ring->next;
+}
+
+/* The id must be new. The ledger has no holder yet, so ledger_hold() has to follow. */
+struct ledger *ledgers_add(struct ledgers *ledgers, uint64_t id, uint32_t user);
+void ledger_remove(struct ledger *ledger);
+/* Another ledger of this holder is detached, and forgets its holder. */
+void ledger_hold(struct ledger *ledger, struct ledger_holder holder, int64_t now_ms);
+/* It expires unless it gets a holder again. No effect on a detached one. */
+void ledger_detach(struct ledger *ledger, int64_t now_ms);
+void ledgers_detach_origin(struct ledgers *ledgers, uint64_t origin, int64_t now_ms);
+/* The user with the most detached ledgers. Requires one. */
+const struct ledger_user *ledgers_most_detached(const struct ledgers *ledgers);
+
+/* --- files and digests ------------------------------------------------------------------------ */
+
+uint64_t ledgers_digest(const struct ledgers *ledgers, uint64_t digest);
+struct ledgers_walk { /* zeroed: at the beginning */
+    const struct ring *last;
+};
+/* Appends about `bytes_max`; false if nothing was left. */
+bool ledgers_save(const struct ledgers *ledgers, struct ledgers_walk *walk, struct buffer *out,
+                  size_t bytes_max);
+/* `piece` is untrusted. */
+bool ledgers_load(struct ledgers *ledgers, struct bytes piece) MUST_USE;

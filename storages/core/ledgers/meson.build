@@ -1,0 +1,1 @@
+storages_sources += files('kept_replies.c', 'ledgers.c')

@@ -1,6 +1,7 @@
 /* clients.c: the driver's calls for client connections: open, receive, send and close. */
 #include "base/memory.h"
 #include "base/table.h"
+#include "src/replica/agent/agent.h"
 #include "src/replica/gateway/listeners.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/session/client_memory.h"
@@ -89,6 +90,7 @@ void replica_client_close(struct replica *replica, struct session *session) {
     session_unwatch(replica, session);
     session_untrack(replica, session);
     sharded_forget(replica, session);
+    if (session->agent != NULL) agent_destroy_link(session);
     client_memory_close(session);
     session->closed = true;
     uint32_t position = table_find(replica->sessions, bytes_of(&session->id, sizeof(session->id)));
@@ -139,7 +141,9 @@ struct session *replica_next_dirty(struct replica *replica) {
         session->dirty = false;
         bool closed = session->closed;
         session_let_go(session);
-        if (!closed) return session;
+        if (closed) continue;
+        if (UNLIKELY(session->agent != NULL)) agent_tend(replica, session);
+        return session;
     }
 }
 

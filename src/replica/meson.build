@@ -1,4 +1,9 @@
 replica_sources = files(
+  'agent/commands.c',
+  'agent/frames.c',
+  'agent/requests.c',
+  'agent/rounds.c',
+  'agent/state.c',
   'apply.c',
   'apply/batches.c',
   'apply/blocking.c',

@@ -1,5 +1,6 @@
 /* replica.c: creates, stops and destroys a node, and checks the invariants between its parts. */
 #include "src/replica/state/replica.h"
+#include "src/replica/agent/agent.h"
 
 #include "base/memory.h"
 #include "base/table.h"
@@ -109,6 +110,7 @@ static const struct replica_callbacks callbacks = {
     .begin_answer = begin_answer,
     .admit_query = search_admit,
     .run_query = search_run,
+    .take_rounds = agent_take_in,
     .gateway = &gateway_callbacks,
 };
 

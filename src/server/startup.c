@@ -6,6 +6,7 @@
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/logins.h"
 #include "src/server/busy.h"
+#include "src/server/client/appearance.h"
 #include "src/server/client/client.h"
 #include "src/server/client/file_command.h"
 #include "src/server/client/io_setup.h"
@@ -182,6 +183,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.search = search_setup(config);
     busy_configure(server, &wanted);
     wanted.driver = server;
+    wanted.address_for = appearance_address_for;
     wanted.admit = commands_admit;
     wanted.admit_login = commands_admit_login;
     wanted.try_login = commands_try_login;

@@ -13,6 +13,8 @@ const char *cluster_mode_obstacle(const struct storages *storages, bool keeps_da
     if (source_is_followed(&storages->source))
         return "the cluster follows a Redis: run REPLICAOF NO ONE first";
     if (storages->restore.phase != RESTORE_NONE) return "a restore has not finished";
+    if (storages->ledgers.count > storages->ledgers.detached_count)
+        return "hamok agent does not support it: stop the agents first";
     for (unsigned db = 1; !keeps_databases && db < storages_database_count(storages); db++) {
         if (storages_db_size(storages, (uint8_t)db) == 0) continue;
         snprintf(room, CLUSTER_OBSTACLE_SIZE,

@@ -1297,7 +1297,7 @@ void clients_output(struct world *world, struct session *session) {
     memcpy(chunk->data, session->output.data, size);
     chunk->used = size;
     buffer_consume(&session->output, size);
-    if (session->awaited_counts.size > 0) session->output_bytes += size;
+    if (session->awaited_counts.size > 0 || session->agent != NULL) session->output_bytes += size;
     uint64_t at_us = world->now_us + world_between(world, 30, 300);
     if (at_us < connection->to_client_us) at_us = connection->to_client_us;
     connection->to_client_us = at_us;

@@ -20,6 +20,7 @@ const char *applications_obstacle(struct bytes precheck) {
     for (struct bytes line; text_next_numbered(&precheck, "obstacle", &line);) {
         struct bytes kind = text_part(line, "kind");
         if (text_is(kind, "source")) return "follows a Redis";
+        if (text_is(kind, "agent")) return "has clients of hamok agent";
         if (text_is(kind, "feed")) return "has a change feed";
         if (text_is(kind, "index")) return "has a search index";
     }
@@ -55,8 +56,8 @@ static struct precheck read_precheck(const struct membership *cluster) {
         struct bytes text = bytes_of(outcome.reply->str, outcome.reply->len);
         const char *obstacle = applications_obstacle(text);
         if (obstacle != NULL)
-            fail(formatted("drop feeds and indexes, or keep them in a separate group. End a move "
-                           "from Redis with: %s",
+            fail(formatted("stop agents and drop feeds and indexes, or keep them in a separate "
+                           "group. End a move from Redis with: %s",
                            HAMOK("cut-over")),
                  "the cluster %s, which several shards do not support", obstacle);
         precheck.counting_count += text_is(text_field(text, "counting"), "yes");

@@ -85,6 +85,11 @@ const char *replica_write_refusal(const struct replica *replica) {
     return refuses ? replica_no_room_text(replica) : NULL;
 }
 
+bool replica_is_full_alone(const struct replica *replica) {
+    return replica_write_refusal(replica) != NULL && !replica->leading &&
+           !replica->disk_full->leader_refuses;
+}
+
 /* The time from which the batches in flight and the disk's throttle let the open batch go;
  * UINT64_MAX: not before another event. */
 static uint64_t open_batch_free_us(const struct replica *replica) {

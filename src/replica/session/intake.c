@@ -53,27 +53,35 @@ static bool stops_parsing(struct replica *replica, struct session *session, bool
     return true;
 }
 
-/* Returns true if session->parser holds a complete command, which counts as consumed. */
-static bool parse_command(struct replica *replica, struct session *session,
-                          const struct request_limits *limits) {
-    if (session->closed || session->ending != SESSION_STAYS) return false;
-    if (session->input_consumed == session->input.size) return false;
+/* See session_parse(). */
+static inline enum request_status parse_command(struct replica *replica, struct session *session,
+                                                const struct request_limits *limits,
+                                                size_t size_max) {
+    size_t size = session->input.size - session->input_consumed;
+    if (session->closed || session->ending != SESSION_STAYS || size == 0) return REQUEST_NEED_MORE;
     bool is_full = replica_is_full(replica);
-    if (stops_parsing(replica, session, is_full)) return false;
+    if (stops_parsing(replica, session, is_full)) return REQUEST_NEED_MORE;
 
     enum request_status status =
         request_parse(&session->parser, limits, session->input.data + session->input_consumed,
-                      session->input.size - session->input_consumed);
+                      size < size_max ? size : size_max);
     if (is_full && session_needs_room(replica, session, status)) {
         session->wait.needs_room = true;
         session_pause(replica, session);
-        if (status == REQUEST_DONE) return false; /* It is parsed again when there is room. */
+        /* It is parsed again when there is room. */
+        if (status == REQUEST_DONE) return REQUEST_NEED_MORE;
     }
     session->input_consumed += session->parser.consumed;
-    if (status == REQUEST_NEED_MORE) return false;
+    if (status == REQUEST_NEED_MORE) return status;
     session->wait.needs_room = false;
     if (status == REQUEST_ERROR) reject_protocol_error(replica, session);
-    return status == REQUEST_DONE;
+    return status;
+}
+
+enum request_status session_parse(struct replica *replica, struct session *session,
+                                  size_t size_max) {
+    struct request_limits limits = limits_of(replica, session);
+    return parse_command(replica, session, &limits, size_max);
 }
 
 /* Prefetches the keys of a pipeline of reads that begins with the command just parsed. Returns the
@@ -86,11 +94,10 @@ static size_t prefetch_input(struct replica *replica, const struct session *sess
     return start + prefetch_pipeline(replica, session, input);
 }
 
-void session_take_in(struct replica *replica, struct session *session) {
+static void take_commands(struct replica *replica, struct session *session) {
     struct request_limits limits = limits_of(replica, session);
     size_t prefetched = 0;
-    client_memory_begin_parsing(session);
-    while (parse_command(replica, session, &limits)) {
+    while (parse_command(replica, session, &limits, SIZE_MAX) == REQUEST_DONE) {
         if (UNLIKELY(replica->departing.count > 0)) replica_order_departures(replica);
         if (session->input_consumed > prefetched && session->queue.count == 0 &&
             session->input_consumed < session->input.size)
@@ -103,6 +110,14 @@ void session_take_in(struct replica *replica, struct session *session) {
         limits.unauthenticated = !session->authenticated;
         if (UNLIKELY(session->queue.waiting > 0)) session_speculate(replica, session, &limits);
     }
+}
+
+void session_take_in(struct replica *replica, struct session *session) {
+    client_memory_begin_parsing(session);
+    if (LIKELY(session->agent == NULL))
+        take_commands(replica, session);
+    else
+        replica->callbacks->take_rounds(replica, session);
     if (UNLIKELY(session->subscribing.until != 0 || session->subscribing.is_stopped))
         replica->callbacks->gateway->end_parsing(replica, session);
     if (UNLIKELY(session->departure != DEPARTURE_NONE)) session_order_departure(replica, session);
@@ -129,39 +144,66 @@ struct request session_parsed_request(const struct session *session,
     };
 }
 
-/* Returns false if the command has to wait. It has then had no effect, and is parsed again. */
-static bool take_command(struct replica *replica, struct session *session) {
-    struct request request = session_parsed_request(session, &session->parser);
-    session->last_command = request.command;
-    request.has_waited = session->wait.reason == REASON_READ_INDEX;
-    struct verdict verdict = request.command == NULL
-                                 ? session_admit_unresolved(replica, session, &request)
-                                 : session_admit(replica, session, &request);
+static inline struct verdict admit(struct replica *replica, struct session *session,
+                                   struct request *request) {
+    session->last_command = request->command;
+    request->has_waited = session->wait.reason == REASON_READ_INDEX;
+    struct verdict verdict = request->command == NULL
+                                 ? session_admit_unresolved(replica, session, request)
+                                 : session_admit(replica, session, request);
     session->wait.reason = verdict.kind == VERDICT_WAIT ? verdict.reason : REASON_NONE;
-    if (UNLIKELY(verdict.kind == VERDICT_WAIT)) {
-        write_order_note_wait(replica, session, &request);
-        return false;
-    }
+    if (UNLIKELY(verdict.kind == VERDICT_WAIT)) write_order_note_wait(replica, session, request);
+    return verdict;
+}
 
-    uint8_t reply_mode = session->reply_mode;
-    request.silent = reply_mode_take(session);
+static inline void count_command(struct session *session, struct request *request) {
+    request->silent = reply_mode_take(session);
     if (UNLIKELY(session->tracking != 0))
-        request.is_tracked = session_choose_tracking(session, request.command);
+        request->is_tracked = session_choose_tracking(session, request->command);
     session->commands_processed++;
+}
 
-    if (UNLIKELY(request.command == NULL)) {
-        reject_unresolved(replica, session, &request);
+static inline bool take_admitted(struct replica *replica, struct session *session,
+                                 struct request *request, struct verdict verdict) {
+    uint8_t reply_mode = session->reply_mode;
+    count_command(session, request);
+    if (UNLIKELY(request->command == NULL)) {
+        reject_unresolved(replica, session, request);
         return true;
     }
     if (UNLIKELY(verdict.kind == VERDICT_REFUSE)) {
-        reject_refused(replica, session, &request, verdict);
+        reject_refused(replica, session, request, verdict);
         return true;
     }
-    if (request.silent && reply_mode_is_ignored(session, &request)) request.silent = false;
-    if (LIKELY(route(replica, session, &request))) return true;
+    if (request->silent && reply_mode_is_ignored(session, request)) request->silent = false;
+    if (LIKELY(route(replica, session, request))) return true;
     session->reply_mode = reply_mode;
     session->commands_processed--;
     return false;
+}
+
+/* Returns false if the command has to wait. It has then had no effect, and is parsed again. */
+static bool take_command(struct replica *replica, struct session *session) {
+    struct request request = session_parsed_request(session, &session->parser);
+    struct verdict verdict = admit(replica, session, &request);
+    return LIKELY(verdict.kind != VERDICT_WAIT) &&
+           take_admitted(replica, session, &request, verdict);
+}
+
+struct verdict session_admit_parsed(struct replica *replica, struct session *session,
+                                    struct request *request) {
+    return admit(replica, session, request);
+}
+
+bool session_take_admitted(struct replica *replica, struct session *session,
+                           struct request *request, struct verdict verdict) {
+    return take_admitted(replica, session, request, verdict);
+}
+
+void session_log_admitted(struct replica *replica, struct session *session,
+                          struct request *request) {
+    count_command(session, request);
+    session_write(replica, session, request);
 }
 
 /* --- route ------------------------------------------------------------------------------------ */
@@ -233,6 +275,7 @@ void session_write(struct replica *replica, struct session *session,
         .client = session->id,
         .user = request->is_judged ? USER_OPERATOR : session->user,
         .count = request->count - 1,
+        .position = session->position,
     };
     fields.flags |= session_memory_flag(session, request->command) | request_touch_flag(request);
     if (UNLIKELY(session->is_standalone)) fields.flags |= standalone_span_flag(request);
@@ -281,12 +324,13 @@ static void queue_local(struct replica *replica, struct session *session,
 }
 
 /* A SESSION command changes its connection's state, so it runs when it is parsed. Returns false if
- * it needs the log and has to wait until its client's login is final. */
+ * it needs the log and has to wait until its client's login is final, or if it has made the
+ * session an agent's link, which is parsed elsewhere. */
 static bool take_session_command(struct replica *replica, struct session *session,
                                  const struct request *request) {
     if (!session_run_at_once(replica, session, request)) return false;
     if (UNLIKELY(session->task != NULL)) queue_local(replica, session, request);
-    return true;
+    return request->command->id != ID_AGENT_RESUME || session->agent == NULL;
 }
 
 static void take_local(struct replica *replica, struct session *session,

@@ -306,6 +306,7 @@ static void append_group(struct replica *replica, struct session *session,
         .client = session->id,
         .user = session->user,
         .count = session->multi_count + is_guarded,
+        .position = session->position,
     };
     session_push_write(replica, session, exec);
     session_keep_group_cases(replica, session);

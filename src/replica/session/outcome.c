@@ -28,6 +28,10 @@ static void tell_unknown(struct replica *replica, struct session *session, const
     if (session->closed || session->queue.count == 0) return;
     session_cancel_unsealed(replica, session);
     session_clear_pending(replica, session);
+    if (session->agent != NULL) {
+        session_leave_ledger(replica, session);
+        return;
+    }
     struct reply reply = {.out = &session->output,
                           .protocol = session->protocol,
                           .error_counts = &replica->error_counts};

@@ -169,6 +169,7 @@ static bool run_local(struct replica *replica, struct session *session,
                       const struct pending *local) {
     session->waits_locally = !run_stored(replica, session, local, false);
     if (session->waits_locally) replica_poll_later(replica, session, local->since_us);
+    if (session->agent != NULL) session_mark_dirty(replica, session); /* It may count as blocked. */
     return !session->waits_locally;
 }
 
@@ -183,6 +184,12 @@ static const char *why_not_executed(const struct replica *replica, enum pending_
 /* Writes a stored reply, or the error of a command that was not executed. */
 static void write_reply(struct replica *replica, struct session *session,
                         const struct pending *first) {
+    if (UNLIKELY(session->agent != NULL) && first->kind != PENDING_REPLY &&
+        (first->kind != PENDING_NO_ROOM || replica_is_full_alone(replica))) {
+        session_leave_ledger(replica, session);
+        return;
+    }
+    session_mark_dirty(replica, session);
     if (first->silent) return;
     if (first->kind == PENDING_REPLY) {
         replica_client_push(replica, session, reply_queue_first_bytes(&session->queue));
@@ -193,7 +200,6 @@ static void write_reply(struct replica *replica, struct session *session,
         reply_error(&reply, why_not_executed(replica, (enum pending_kind)first->kind));
         replica->statistics.clusterdown_replies += first->kind != PENDING_NO_ROOM;
     }
-    session_mark_dirty(replica, session);
 }
 
 static inline bool may_answer_first(const struct session *session) {

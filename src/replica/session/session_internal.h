@@ -401,6 +401,19 @@ void session_take_in(struct replica *replica, struct session *session);
 /* The command in `parser`. Its row is NULL if its name or its number of arguments is wrong. */
 struct request session_parsed_request(const struct session *session,
                                       const struct request_parser *parser);
+/* The steps of session_take_in(), for an agent's link. The first parses at most `size_max` bytes.
+ * After REQUEST_DONE, session->parser holds a command, which counts as consumed. It also returns
+ * REQUEST_NEED_MORE if the session has to wait, and arranges for parsing to resume. */
+enum request_status session_parse(struct replica *replica, struct session *session,
+                                  size_t size_max);
+struct verdict session_admit_parsed(struct replica *replica, struct session *session,
+                                    struct request *request);
+/* For any verdict but VERDICT_WAIT. False if the command has had no effect, and has to wait. */
+bool session_take_admitted(struct replica *replica, struct session *session,
+                           struct request *request, struct verdict verdict);
+/* The same for a command that runs in the log, although it may only read. */
+void session_log_admitted(struct replica *replica, struct session *session,
+                          struct request *request);
 /* Where a command outside of a transaction would run now. */
 enum command_place session_place_of(const struct replica *replica, const struct session *session,
                                     const struct request *request);

@@ -44,7 +44,8 @@ static bool may_overtake_write(const struct replica *replica, const struct reque
 
 static enum read_odds odds_of(struct replica *replica, const struct session *session,
                               const struct request *request) {
-    if (replica->state != REPLICA_RUNNING || replica->is_unloaded) return READS_UNLIKELY;
+    if (replica->state != REPLICA_RUNNING || replica->is_unloaded || session->avoids_trials)
+        return READS_UNLIKELY;
     if (request->command->id == ID_PUBLISH ? !replica->leading
                                            : may_overtake_write(replica, request))
         return READS_UNLIKELY;
@@ -72,7 +73,7 @@ static bool is_transaction_of_reads(const struct replica *replica, const struct 
     if (!session_executes_transaction(session, exec->command) || session->multi_count == 0 ||
         request_has_conditions(exec) || session_watches(session) || session->tracking != 0 ||
         may_span_shards(replica, session) || replica->state != REPLICA_RUNNING ||
-        replica->is_unloaded)
+        replica->is_unloaded || session->avoids_trials)
         return false;
     struct bytes rest = buffer_bytes(&session->multi);
     for (struct command_record record; command_record_take(&rest, &record);)

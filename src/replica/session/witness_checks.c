@@ -3,9 +3,10 @@
 
 /* With all their subcommands. */
 static const char *const whole_commands[] = {
-    "auth", "bgrewriteaof", "command", "commandlog", "config",   "debug",   "discard", "echo",
-    "exec", "hello",        "info",    "latency",    "lolwut",   "monitor", "multi",   "ping",
-    "quit", "reset",        "role",    "select",     "shutdown", "slowlog", "time",    "unwatch",
+    "agent",    "auth",    "bgrewriteaof", "command", "commandlog", "config",  "debug",
+    "discard",  "echo",    "exec",         "hello",   "info",       "latency", "lolwut",
+    "monitor",  "multi",   "ping",         "quit",    "reset",      "role",    "select",
+    "shutdown", "slowlog", "time",         "unwatch",
 };
 
 static const char *const subcommands[] = {

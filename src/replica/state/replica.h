@@ -254,6 +254,8 @@ struct replica_config {
     struct shard_config shards;
     struct search_config search;
 
+    /* Changes a member's host and port to those at which this client reaches it. May be NULL. */
+    void (*address_for)(const struct session *session, struct member *member);
     /* Before replica_found(): why a cluster has not admitted this node yet, which may be empty; or
      * NULL if the node waits for a bootstrap. The function may be NULL too. */
     const char *(*joining_reason)(void *driver);
@@ -762,6 +764,8 @@ uint64_t replica_entry_room(const struct replica *replica);
 /* The error for what needs the log, where no node that could lead has room for it, or this one has
  * none left to follow; else NULL. */
 const char *replica_write_refusal(const struct replica *replica);
+/* Whether there is such an error, and another node would take the write. */
+bool replica_is_full_alone(const struct replica *replica);
 /* The difference between this node's wall clock and the cluster's wall time; 0 if unknown. */
 int64_t replica_clock_error_ms(const struct replica *replica);
 /* Log time now, for replies that tell a time left and for whatever compares deadlines or stamps

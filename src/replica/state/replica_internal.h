@@ -41,6 +41,16 @@ enum { ARGS_ON_ROW = 64 };
 
 /* Ids of the commands that the intake itself carries out. */
 enum { ID_MULTI = 690, ID_EXEC, ID_DISCARD, ID_WATCH, ID_UNWATCH };
+enum { ID_QUIT = 703 };
+enum {
+    ID_AGENT = 760,
+    ID_AGENT_PING,
+    ID_AGENT_RESUME,
+    ID_AGENT_ROUND,
+    ID_AGENT_END,
+    ID_AGENT_STATE,
+    ID_AGENT_HELP,
+};
 
 /* A disk request of the replica's own. */
 struct own_request {
@@ -355,6 +365,7 @@ struct replica_callbacks {
                                   const struct request *request);
     /* Runs the call. Returns false if it is deferred: its output does not count. */
     bool (*run_query)(struct replica *replica, struct session *session, struct command_call *call);
+    void (*take_rounds)(struct replica *replica, struct session *session); /* of an agent */
     const struct gateway_callbacks *gateway; /* session/session_internal.h */
 };
 

@@ -13,14 +13,15 @@
 #include "base/buffer.h"
 #include "resp/reply.h"
 #include "resp/request.h"
+#include "src/replica/state/batch.h"
 #include "src/replica/state/reply_queue.h"
 #include "src/replica/state/verdict.h"
 #include "storages/core/acl/user_kills.h"
 #include "storages/core/subscribers/emitter.h"
 
+struct agent_link;
 struct replica;
 struct watch;
-struct batch;
 struct chunk;
 struct gateway_client;
 struct shard_member;
@@ -298,6 +299,13 @@ struct session {
     /* Written by: search/ */
     struct session_queries queries;
 
+    /* Written by: agent/ */
+    struct agent_link *agent;       /* owned; NULL unless its client is `hamok agent` */
+    uint64_t framed_until;          /* the position in all output up to which it may be sent */
+    struct round_position position; /* of the command that is being logged, in its round */
+    bool is_framing;                /* its last frame is not written yet */
+    bool avoids_trials;             /* for the command that is being admitted: session/trials.c */
+
     /* Written by: gateway/ */
     bool is_blocked_remotely;       /* its first command is blocked in the gateway */
     uint16_t place;                 /* of the command just admitted: gateway/places.h */
@@ -318,9 +326,11 @@ static inline uint64_t session_output_start(const struct session *session) {
 
 /* The driver sends only so many bytes of `output`. The session is dirty when there are more. */
 static inline size_t session_sendable_size(const struct session *session) {
-    if (LIKELY(session->awaited_counts.size == 0)) return session->output.size;
+    if (LIKELY(session->awaited_counts.size == 0 && session->agent == NULL))
+        return session->output.size;
     const struct awaited_count *first = (const void *)session->awaited_counts.data;
-    uint64_t size = first->position - session_output_start(session);
+    uint64_t until = session->agent != NULL ? session->framed_until : first->position;
+    uint64_t size = until - session_output_start(session);
     return size < session->output.size ? size : session->output.size;
 }
 
@@ -328,7 +338,7 @@ static inline size_t session_sendable_size(const struct session *session) {
 static inline bool session_may_end(const struct session *session) {
     return session->ending == SESSION_ENDS_NOW ||
            (session->ending == SESSION_ENDS_AFTER_OUTPUT && session->queue.count == 0 &&
-            session->awaited_counts.size == 0);
+            session->awaited_counts.size == 0 && !session->is_framing);
 }
 
 /* Its next command waits for the end of CLIENT PAUSE. */

@@ -1,6 +1,8 @@
 /* appearance.c: see appearance.h. */
 #include "src/server/client/appearance.h"
 
+#include <stdio.h>
+
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/status.h"
 #include "src/server/persistence/bootstrap_file.h"
@@ -25,6 +27,7 @@ bool appearance_is_cluster(const struct server *server, const struct client *cli
  * the Sentinel's answer instead, and cluster clients with the slot map. */
 static bool shows_followers_as_masters(const struct server *server, const struct client *client) {
     enum port_purpose purpose = tcp_purpose(client);
+    if (client != NULL && client->session->agent != NULL) return true;
     if (purpose == PORT_CLUSTER) return false;
     return (purpose == PORT_STANDALONE && server->sentinel == NULL) ||
            CONFIG_IS_ON(&server->config, ANNOUNCE_AS_MASTER);
@@ -84,6 +87,17 @@ uint16_t appearance_member_port(const struct server *server, const struct client
             for_transport(client, purpose == PORT_CLUSTER ? cluster_ports(&profile) : standalone);
     }
     return port != 0 ? port : (uint16_t)member->port;
+}
+
+void appearance_address_for(const struct session *session, struct member *member) {
+    const struct client *client = session->owner;
+    struct profile profile;
+    if (!profiles_find(client->server, member, &profile)) return;
+    uint16_t port = for_transport(client, (struct port_pair){profile.port, profile.tls_port});
+    member->port = tcp_purpose(client) == PORT_MAIN
+                       ? port
+                       : appearance_member_port(client->server, client, member);
+    (void)snprintf(member->host, sizeof(member->host), "%s", profile.host);
 }
 
 uint16_t appearance_cluster_port(const struct server *server, const struct client *client) {

@@ -29,6 +29,8 @@ uint16_t appearance_own_port(const struct server *server, const struct client *c
 /* The port under which ROLE and INFO list this member. */
 uint16_t appearance_member_port(const struct server *server, const struct client *client,
                                 const struct member *member);
+/* replica_config.address_for. The port is 0 if the member has none for this client. */
+void appearance_address_for(const struct session *session, struct member *member);
 /* Where this client could reach the node as a cluster client, with the same transport. 0: nowhere.
  */
 uint16_t appearance_cluster_port(const struct server *server, const struct client *client);

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/replica/agent/agent.h"
 #include "src/replica/gateway/gateway.h"
 #include "src/replica/session/prefetch.h"
 #include "src/replica/session/tracking.h"
@@ -158,6 +159,17 @@ void client_close_later(struct client *client) {
     ev_io_stop(client->server->loop, &client->write_watcher);
     client->closing_next = client->server->closing;
     client->server->closing = client;
+}
+
+void client_dismiss(struct client *client) {
+    if (client->session->agent != NULL && !client->closing && !stream_is_unsent(&client->stream)) {
+        struct bytes frame = agent_last_frame(client->session);
+        if (client->connection != NULL)
+            (void)io_connection_write(client->connection, frame, FLOW_WINDOW_MIN);
+        else if (frame.size > 0)
+            (void)stream_write(&client->stream, frame.data, frame.size);
+    }
+    client_close_later(client);
 }
 
 void client_stop_reading(struct client *client) {
@@ -326,7 +338,7 @@ void client_note_evicted(struct session *session, size_t bytes) {
         hold_end(&server->client_list->holds, &client->hold);
         stop_unused_hold_timer(server);
     }
-    client_close_later(client);
+    client_dismiss(client);
     if (client->connection == NULL) return;
     server->client_list->thread_clients[client_thread(client)]--;
     server->client_list->thread_clients[0]++;
@@ -351,11 +363,16 @@ static struct config_output_limit limit_of(const struct client *client) {
                                                             : client_class(client));
 }
 
+static size_t limited_bytes(const struct client *client) {
+    const struct session *session = client->session;
+    return unsent_bytes(client) - (session->agent == NULL ? 0 : agent_unsent_overhead(session));
+}
+
 /* Looked at before anything is sent, as in Redis: of a reply that is too large nothing is. */
 static bool over_hard_limit(const struct client *client) {
     if (unsent_bytes(client) <= OUTPUT_LIMIT_MIN_BYTES) return false;
     struct config_output_limit limit = limit_of(client);
-    return limit.hard_bytes != 0 && unsent_bytes(client) >= limit.hard_bytes;
+    return limit.hard_bytes != 0 && limited_bytes(client) >= limit.hard_bytes;
 }
 
 /* Hard at once, soft when it lasts. True if the client has to go. */
@@ -365,8 +382,8 @@ static bool over_output_limit(struct client *client, uint64_t now_us) {
         return false;
     }
     struct config_output_limit limit = limit_of(client);
-    bool over = limit.hard_bytes != 0 && unsent_bytes(client) >= limit.hard_bytes;
-    bool soft = limit.soft_bytes != 0 && unsent_bytes(client) >= limit.soft_bytes;
+    bool over = limit.hard_bytes != 0 && limited_bytes(client) >= limit.hard_bytes;
+    bool soft = limit.soft_bytes != 0 && limited_bytes(client) >= limit.soft_bytes;
     if (!soft)
         client->soft_limit_since_us = 0;
     else if (client->soft_limit_since_us == 0)
@@ -383,7 +400,7 @@ static void close_over_limit(struct client *client) {
     log_line(&client->server->log, LOG_LEVEL_WARNING,
              "Client id=%llu addr=%s closed for overcoming of output buffer limits.",
              (unsigned long long)client->session->id, line);
-    client_close_later(client);
+    client_dismiss(client);
 }
 
 static void on_writable(struct ev_loop *loop, struct ev_io *watcher, int events) {
@@ -513,7 +530,10 @@ static void note_query_limit(struct client *client) {
 }
 
 static enum client_release release_of(const struct client *client) {
-    if (UNLIKELY(client->is_dismissed)) return RELEASE_ALL;
+    if (LIKELY(!client->is_dismissed && client->server->client_release == RELEASE_NONE) ||
+        client->session->agent != NULL)
+        return RELEASE_NONE;
+    if (client->is_dismissed) return RELEASE_ALL;
     return client->door == DOOR_PORT ? client->server->client_release : RELEASE_NONE;
 }
 
@@ -521,8 +541,12 @@ void client_flush(struct client *client, struct replica_moment moment) {
     struct session *session = client->session;
     if (client->closing) return;
     if (session->ending == SESSION_ENDS_NOW && !session->has_overflowed) {
+        if (session->agent != NULL && !agent_is_dismissed(client->server->replica, session)) {
+            client_close_later(client);
+            return;
+        }
         if (!session->login.is_killed) note_query_limit(client);
-        client_close_later(client);
+        client_dismiss(client);
         return;
     }
     if (unsent_bytes(client) > client->server->max_output_bytes)
@@ -582,7 +606,7 @@ void clients_release_resenders(struct server *server, uint64_t before_us) {
     uint64_t now_us = clock_us();
     for (struct client *client = server->clients; client != NULL; client = client->next) {
         const struct session *session = client->session;
-        if (client->door != DOOR_PORT || client->opened_us > before_us ||
+        if (client->door != DOOR_PORT || client->opened_us > before_us || session->agent != NULL ||
             !sentinel_library_resends(buffer_bytes(&session->library_name)) ||
             !release_loses_nothing(session))
             continue;
@@ -638,8 +662,9 @@ static void on_hold_timer(struct ev_loop *loop, struct ev_timer *timer, int even
 
 static void consider_holding(struct client *client, uint64_t now_us) {
     struct server *server = client->server;
-    bool is_ordinary = client->psync_link == NULL && !client->write_blocked &&
-                       server->client_release == RELEASE_NONE && server->stop_phase == STOP_NONE;
+    bool is_ordinary = client->psync_link == NULL && client->session->agent == NULL &&
+                       !client->write_blocked && server->client_release == RELEASE_NONE &&
+                       server->stop_phase == STOP_NONE;
     if (is_ordinary &&
         hold_begin(&server->client_list->holds, &client->hold, client->session, now_us))
         start_hold_timer(server, now_us);
@@ -891,8 +916,8 @@ static __attribute__((noinline)) void read_from_threads(struct server *server) {
 static bool is_between_commands(const struct client *client) {
     const struct session *session = client->session;
     return ev_is_active(&client->read_watcher) && session->ending == SESSION_STAYS &&
-           !session->memory.is_parsing && !session->paused && session->queue.count == 0 &&
-           session->input_consumed == session->input.size &&
+           session->agent == NULL && !session->memory.is_parsing && !session->paused &&
+           session->queue.count == 0 && session->input_consumed == session->input.size &&
            !request_is_partial(&session->parser) && !has_unsent(client);
 }
 
@@ -1138,7 +1163,7 @@ static void look_at(struct client *client, uint64_t now_us) {
         client_close_later(client);
     } else if (is_timed_out(client, now_us)) {
         log_line(&client->server->log, LOG_LEVEL_VERBOSE, "Closing idle client");
-        client_close_later(client);
+        client_dismiss(client);
     } else if (over_output_limit(client, now_us)) {
         close_over_limit(client);
     } else if (session->input.size == 0 && session->input.capacity > 0 &&

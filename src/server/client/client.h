@@ -84,6 +84,8 @@ void client_review_login(struct session *session);
 /* It has logged in; or the default user needs no password any more. */
 bool client_is_in(struct client *client);
 void client_close_later(struct client *client);
+/* The same because of the client itself, so that an agent does not move it to another node. */
+void client_dismiss(struct client *client);
 /* Runs no further input of this client. */
 void client_stop_reading(struct client *client);
 /* Reads from those that this turn's poll found readable, in the order in which it did. */

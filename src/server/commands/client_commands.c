@@ -167,7 +167,7 @@ static uint64_t kill_matching(struct command_call *call, const struct client_fil
         if (client == me) /* the reply leaves first */
             session_end(client->session, SESSION_ENDS_AFTER_OUTPUT);
         else
-            client_close_later(client);
+            client_dismiss(client);
     }
     return count;
 }

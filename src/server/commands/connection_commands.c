@@ -2,6 +2,7 @@
  * connection only. */
 #include "base/memory.h"
 #include "base/number.h"
+#include "src/replica/agent/agent.h"
 #include "src/replica/session/tracking.h"
 #include "src/replica/state/task.h"
 #include "src/server/acl/auth_cache.h"
@@ -115,6 +116,7 @@ static bool poll_reset(struct task *task, struct command_call *call) {
     replica_session_reset(server->replica, session);
     client_set_monitor(call_client(call), false);
     client_log_in(call_client(call));
+    if (session->agent != NULL) agent_note_login(session, NULL, BYTES(""), BYTES(""));
     client_note_authentication(call_client(call));
     call->reply->protocol = 2;
     reply_simple(call->reply, "RESET");
@@ -178,6 +180,7 @@ static bool authenticate(struct command_call *call, struct bytes user, struct by
     replica_session_log_in(server->replica, session, login.user);
     replica_session_note_password(session, logins_note_password(server, login.user, password));
     if (stays_provisional) replica_session_confirm_login(server->replica, session);
+    if (session->agent != NULL) agent_note_login(session, call->command, user, password);
     client_note_authentication(call_client(call));
     return true;
 }

@@ -36,6 +36,12 @@ static struct buffer *begin_obstacle(struct report *report, const char *kind) {
     return &report->lines;
 }
 
+static bool has_agent(const struct server *server) {
+    for (const struct client *client = server->clients; client != NULL; client = client->next)
+        if (client->session->agent != NULL && client->session->authenticated) return true;
+    return false;
+}
+
 static void print_obstacles(struct report *report) {
     const struct command_call *call = report->call;
     const struct storages *storages = call->storages;
@@ -43,6 +49,7 @@ static void print_obstacles(struct report *report) {
         buffer_append_format(begin_obstacle(report, "no-standalone-port"), "\r\n");
     if (source_is_followed(&storages->source))
         buffer_append_format(begin_obstacle(report, "source"), "\r\n");
+    if (has_agent(call_server(call))) buffer_append_format(begin_obstacle(report, "agent"), "\r\n");
     for (uint32_t i = 0; i < storages->feeds.count; i++) {
         const struct feed *feed = &storages->feeds.at[i];
         struct buffer *line = begin_obstacle(report, "feed");

@@ -3,6 +3,7 @@
 
 #include "base/config/config_text.h"
 #include "src/lua/script_commands.h"
+#include "src/replica/agent/agent.h"
 #include "src/replica/state/replica.h"
 #include "src/server/commands/commands.h"
 #include "storages/core/acl/command_rights.h"
@@ -51,6 +52,7 @@ void registry_fill(struct command_registry *registry) {
     command_registry_add(registry, raft_member_family());
     command_registry_add(registry, raft_skip_family());
     command_registry_add(registry, precheck_family());
+    command_registry_add(registry, agent_family());
     for (uint32_t i = 0; i < command_registry_count(registry); i++)
         check_scope(registry, command_registry_at(registry, i));
 }

@@ -2,6 +2,7 @@
 #include "src/server/monitor/info.h"
 
 #include "base/number.h"
+#include "src/server/client/client.h"
 #include "src/server/monitor/info_fields.h"
 
 static void print_fields(struct info_fields fields, const struct info_facts *facts,
@@ -51,6 +52,8 @@ void info_print(struct server *server, const struct client *client, const struct
     facts.client = client;
     for (size_t i = 0; i < info_section_count; i++) {
         if (info_sections[i].needs_io_threads && server->io_threads == NULL) continue;
+        if (info_sections[i].needs_agent && (client == NULL || client->session->agent == NULL))
+            continue;
         if (is_wanted(&info_sections[i], names, count))
             print_section(&info_sections[i], &facts, out);
     }

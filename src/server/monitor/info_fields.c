@@ -12,6 +12,7 @@
 #include "base/number.h"
 #include "base/printable.h"
 #include "src/lua/runner.h"
+#include "src/replica/agent/agent.h"
 #include "src/replica/session/tracking.h"
 #include "src/replica/state/free_memory.h"
 #include "src/server/client/appearance.h"
@@ -1655,6 +1656,14 @@ static void print_threads(const struct info_facts *facts, struct buffer *out) {
                              (unsigned long long)server->statistics.thread_writes[i]);
 }
 
+static void print_agent(const struct info_facts *facts, struct buffer *out) {
+    char address[CLIENT_ADDRESS_SIZE];
+    client_own_address(facts->client, address);
+    buffer_append_format(out, "agent_node:%s\r\nagent_moves:%llu\r\n", address,
+                         (unsigned long long)agent_moves(facts->client->session));
+}
+
+static const struct info_field agent_fields[] = {LINES(print_agent)};
 static const struct info_field thread_fields[] = {LINES(print_threads)};
 static const struct info_field command_fields[] = {LINES(print_commands)};
 static const struct info_field latency_fields[] = {LINES(print_latencies)};
@@ -1697,6 +1706,7 @@ const struct info_section info_sections[] = {
     {"Latencystats", FIELDS(latency_fields), .is_default = false},
     {"Cluster", FIELDS(cluster_fields), .is_default = true},
     {"Keyspace", FIELDS(keyspace_fields), .is_default = true},
+    {"Agent", FIELDS(agent_fields), .is_default = true, .needs_agent = true},
     {"Search", FIELDS(search_fields), .is_default = false},
     {"Standalone", FIELDS(standalone_fields), .is_default = false},
     {"Raft", FIELDS(raft_fields), .is_default = false},

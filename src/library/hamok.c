@@ -23,6 +23,7 @@
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 #define DIRECTORY_TEMPLATE "/hamok-XXXXXX"
 #define SOCKET_NAME "/socket"
+#define STDIN_OPTION "--exit-with-stdin"
 
 enum {
     SOCKET_PATH_SIZE = sizeof(((struct sockaddr_un *)NULL)->sun_path),
@@ -34,7 +35,25 @@ enum {
 /* In the order in which a node passes them. */
 enum phase { PHASE_SPAWNED, PHASE_LISTENING, PHASE_READY, PHASE_EXITED };
 
+/* What differs between a node and an agent. The rest of this file calls both a node. */
+struct program {
+    const char *name, *command;
+    const char *variable; /* names another file to run */
+    const char *socket_option, *stdin_value;
+    bool has_logfile; /* otherwise it logs to its standard output, which is discarded */
+};
+
+static const struct program server = {.name = "hamok-server",
+                                      .variable = "HAMOK_SERVER",
+                                      .socket_option = "--unixsocket",
+                                      .stdin_value = "yes",
+                                      .has_logfile = true};
+static const struct program agent = {
+    .name = "hamok", .command = "agent", .variable = "HAMOK_PROGRAM", .socket_option = "--listen"};
+
 struct hamok {
+    const struct program *program;
+    char path[PATH_MAX];
     pid_t parent, pid;
     int pidfd;   /* -1 if the system has none */
     int channel; /* the other end is the node's standard input and standard error */
@@ -51,22 +70,25 @@ static bool starts_with(const char *text, const char *prefix) {
 
 /* --- starting --------------------------------------------------------------------------------- */
 
-static char installed_server[PATH_MAX];
+static char installed_programs[PATH_MAX];
 
 /* Runs at load time, because the library's path may be relative to the working directory. */
-__attribute__((constructor)) static void find_server(void) {
+__attribute__((constructor)) static void find_programs(void) {
     Dl_info library;
     char path[PATH_MAX];
-    if (dladdr(installed_server, &library) == 0 || realpath(library.dli_fname, path) == NULL)
+    if (dladdr(installed_programs, &library) == 0 || realpath(library.dli_fname, path) == NULL)
         return;
     *strrchr(path, '/') = '\0';
-    snprintf(installed_server, sizeof(installed_server), "%s/%s/hamok-server", path,
+    snprintf(installed_programs, sizeof(installed_programs), "%s/%s", path,
              HAMOK_BINDIR_FROM_LIBDIR);
 }
 
-static const char *server_path(void) {
-    const char *chosen = secure_getenv("HAMOK_SERVER");
-    return chosen != NULL && chosen[0] != '\0' ? chosen : installed_server;
+static void choose_path(struct hamok *node) {
+    const char *chosen = secure_getenv(node->program->variable);
+    if (chosen != NULL && chosen[0] != '\0')
+        snprintf(node->path, PATH_MAX, "%s", chosen);
+    else if (installed_programs[0] != '\0')
+        snprintf(node->path, PATH_MAX, "%s/%s", installed_programs, node->program->name);
 }
 
 /* Only the owner can enter it. A container with a read-only root may have only /dev/shm. */
@@ -115,10 +137,10 @@ static void drop_preloads(char **environment) {
 }
 
 /* Returns 0 or an error number, as do the next two functions. */
-static int choose_descriptors(posix_spawn_file_actions_t *actions, int channel) {
+static int choose_descriptors(posix_spawn_file_actions_t *actions, int channel, bool keeps_output) {
     int failure = posix_spawn_file_actions_adddup2(actions, channel, STDIN_FILENO);
     if (failure == 0) failure = posix_spawn_file_actions_adddup2(actions, channel, STDERR_FILENO);
-    if (failure == 0 && fcntl(STDOUT_FILENO, F_GETFD) != 0) /* closed, or close-on-exec */
+    if (failure == 0 && !keeps_output)
         failure =
             posix_spawn_file_actions_addopen(actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
     if (failure == 0)
@@ -139,7 +161,8 @@ static int spawn(struct hamok *node, int channel, char **arguments, char **envir
     posix_spawnattr_setflags(&attributes,
                              POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSID);
     posix_spawn_file_actions_init(&actions);
-    int failure = choose_descriptors(&actions, channel);
+    bool has_output = fcntl(STDOUT_FILENO, F_GETFD) == 0; /* neither closed nor close-on-exec */
+    int failure = choose_descriptors(&actions, channel, has_output && node->program->has_logfile);
     if (failure == 0)
         failure =
             posix_spawn(&node->pid, arguments[0], &actions, &attributes, arguments, environment);
@@ -151,13 +174,14 @@ static int spawn(struct hamok *node, int channel, char **arguments, char **envir
 }
 
 /* The last argument for a directive wins, and the first variable of a name. */
-static int run_server(struct hamok *node, const char *const *given) {
+static int run_program(struct hamok *node, const char *const *given) {
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) return errno;
     node->channel = move_above_standard_streams(ends[0]);
     int other_end = move_above_standard_streams(ends[1]);
-    const char *program[] = {server_path(), NULL};
-    const char *fixed[] = {"--unixsocket", node->socket, "--exit-with-stdin", "yes", NULL};
+    const char *program[] = {node->path, node->program->command, NULL};
+    const char *fixed[] = {node->program->socket_option, node->socket, STDIN_OPTION,
+                           node->program->stdin_value, NULL};
     const char *variables[] = {"HAMOK_LIBRARY=yes", "HAMOK_CREATE_DIR=yes",
                                "HAMOK_DEFAULTS=port 0\nlogfile /dev/null", NULL};
     char **arguments = join((const char *const *[]){program, given, fixed}, 3);
@@ -235,9 +259,9 @@ static void describe_exit(const struct hamok *node, char *error, size_t size) {
     if (length > 0)
         snprintf(error, size, "%.*s", length - (node->errors[length - 1] == '\n'), node->errors);
     else if (node->exit.si_pid == 0)
-        snprintf(error, size, "hamok-server has exited");
+        snprintf(error, size, "%s has exited", node->program->name);
     else
-        snprintf(error, size, "hamok-server %s %d",
+        snprintf(error, size, "%s %s %d", node->program->name,
                  node->exit.si_code == CLD_EXITED ? "has exited with status"
                                                   : "was killed by signal",
                  node->exit.si_status);
@@ -255,10 +279,15 @@ static void destroy(struct hamok *node) {
 
 /* --- the interface ---------------------------------------------------------------------------- */
 
-static bool check_arguments(const char *const *arguments, char *error, size_t size) {
+static bool is_option(const char *argument, const char *option) {
+    return strcspn(argument, "=") == strlen(option) &&
+           strncasecmp(argument, option, strlen(option)) == 0;
+}
+
+static bool check_arguments(const struct program *program, const char *const *arguments,
+                            char *error, size_t size) {
     for (; arguments != NULL && *arguments != NULL; arguments++) {
-        if (strcasecmp(*arguments, "--unixsocket") != 0 &&
-            strcasecmp(*arguments, "--exit-with-stdin") != 0)
+        if (!is_option(*arguments, program->socket_option) && !is_option(*arguments, STDIN_OPTION))
             continue;
         snprintf(error, size, "libhamok sets %s itself: remove that argument", *arguments);
         return false;
@@ -273,10 +302,15 @@ static bool start(struct hamok *node, const char *const *arguments, char *error,
                  "short absolute path of a writable directory");
         return false;
     }
-    errno = run_server(node, arguments);
+    choose_path(node);
+    errno = run_program(node, arguments);
+    if (errno == ENOENT) {
+        snprintf(error, size, "can't run '%s': %m: install %s, or set %s to its path", node->path,
+                 node->program->name, node->program->variable);
+        return false;
+    }
     if (errno != 0) {
-        snprintf(error, size, "can't run '%s': %m%s", server_path(),
-                 errno == ENOENT ? ": install hamok-server, or set HAMOK_SERVER to its path" : "");
+        snprintf(error, size, "can't run '%s': %m", node->path);
         return false;
     }
     await_phase(node, PHASE_LISTENING, -1);
@@ -284,17 +318,26 @@ static bool start(struct hamok *node, const char *const *arguments, char *error,
     return node->phase != PHASE_EXITED;
 }
 
-struct hamok *hamok_start(const char *const *arguments, char *error, size_t size) {
-    if (!check_arguments(arguments, error, size)) return NULL;
+static struct hamok *create(const struct program *program, const char *const *arguments,
+                            char *error, size_t size) {
+    if (!check_arguments(program, arguments, error, size)) return NULL;
     struct hamok *node = malloc(sizeof(*node));
     if (node == NULL) {
         snprintf(error, size, "out of memory");
         return NULL;
     }
-    *node = (struct hamok){.parent = getpid(), .pidfd = -1, .channel = -1};
+    *node = (struct hamok){.program = program, .parent = getpid(), .pidfd = -1, .channel = -1};
     if (start(node, arguments, error, size)) return node;
     destroy(node);
     return NULL;
+}
+
+struct hamok *hamok_start(const char *const *arguments, char *error, size_t size) {
+    return create(&server, arguments, error, size);
+}
+
+struct hamok *hamok_start_agent(const char *const *arguments, char *error, size_t size) {
+    return create(&agent, arguments, error, size);
 }
 
 int hamok_wait_ready(struct hamok *node, int timeout_ms, char *error, size_t size) {

@@ -12,7 +12,7 @@ bindir_from_libdir = run_command('realpath', '--canonicalize-missing', '--no-sym
   check: true).stdout().strip()
 
 # The first number is in the library's name, and in the name of its Debian package.
-libhamok = shared_library('hamok', 'hamok.c', version: '0.1.0', include_directories: root, dependencies: hiredis,
+libhamok = shared_library('hamok', 'hamok.c', version: '0.2.0', include_directories: root, dependencies: hiredis,
   c_args: f'-DHAMOK_BINDIR_FROM_LIBDIR="@bindir_from_libdir@"', link_depends: 'exports.map',
   link_args: '-Wl,--version-script=' + meson.current_source_dir() / 'exports.map', install: true)
 install_headers('hamok.h')

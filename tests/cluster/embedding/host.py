@@ -6,15 +6,20 @@ import sys
 
 library = ctypes.CDLL("libhamok.so.0", use_errno=True)
 library.hamok_start.restype = library.hamok_connect.restype = library.redisCommand.restype = ctypes.c_void_p
+library.hamok_start_agent.restype = ctypes.c_void_p
 library.hamok_socket.restype = ctypes.c_char_p
 error = ctypes.create_string_buffer(1024)
 output = os.fdopen(os.dup(1), "w", buffering=1)  # Some cases close the standard streams.
 stop = library.hamok_stop
 
 
-def start(*arguments):
+def start(*arguments, function=library.hamok_start):
     array = (ctypes.c_char_p * (len(arguments) + 1))(*map(str.encode, arguments), None)
-    return ctypes.c_void_p(library.hamok_start(array, error, len(error)))
+    return ctypes.c_void_p(function(array, error, len(error)))
+
+
+def start_agent(*arguments):
+    return start(*arguments, function=library.hamok_start_agent)
 
 
 def wait_ready(node, timeout_ms=-1):

@@ -15,7 +15,7 @@ from harness.process import show_on_failure
 from harness.waits import timeout_error
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-UNIT = "hamok-server.service"
+UNIT, AGENT_UNIT = "hamok-server.service", "hamok-agent.service"
 CONF = "etc/hamok/hamok.conf"
 PATIENCE_SECONDS = 60
 # Reserved for tests of networks.
@@ -106,6 +106,7 @@ class Machine:
         self.address6 = ADDRESS6.format(number)
         self.name = f"machine{number}"
         self.process = None
+        self.system.write("service.log", "")
         show_on_failure(self.system.path("service.log"))
         scope.on_exit(self.kill)
         run("ip", "netns", "add", self.name)
@@ -123,7 +124,7 @@ class Machine:
     def log(self):
         return self.system.read("service.log")
 
-    def start(self):
+    def start(self, unit=UNIT):
         """As the service manager does, but without waiting."""
         path = self.system.path("run/notify")
         if os.path.exists(path):
@@ -134,7 +135,7 @@ class Machine:
         with open(self.system.path("service.log"), "a", encoding="utf-8") as log:
             self.process = subprocess.Popen(
                 ["ip", "netns", "exec", self.name, os.path.join(HERE, "start-unit"),
-                 self.system.root, UNIT], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                 self.system.root, unit], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 env={"PATH": os.environ["PATH"], "NOTIFY_SOCKET": "/run/notify"})
 
     def await_ready(self):

@@ -9,7 +9,8 @@ import subprocess
 
 from harness import scope
 from harness.examples import SAMPLE, Section, Step, check_step, run_in_terminal
-from package.machines import CONF, Machine
+from harness.waits import wait_until
+from package.machines import AGENT_UNIT, CONF, Machine
 
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
 
@@ -66,6 +67,10 @@ class Site:
             process = self.redis.pop((machine, words[2]))
             process.terminate()
             process.wait()
+            return
+        if words == ["enable", "--now", "hamok-agent"]:
+            machine.start(AGENT_UNIT)
+            wait_until(lambda: "Ready to accept" in machine.log(), "the agent listens", [machine])
             return
         *action, unit = (word for word in words if word != "--no-block")
         assert unit == "hamok-server" and action in (["start"], ["stop"], ["restart"], ["enable", "--now"])

@@ -11,7 +11,7 @@ import pytest
 
 from harness import build
 from harness.checks import check, expect
-from package.machines import CONF, UNIT, Machine, library_packages, run
+from package.machines import AGENT_UNIT, CONF, UNIT, Machine, library_packages, run
 
 pytestmark = [pytest.mark.full, pytest.mark.no_sanitizers, pytest.mark.isolated("installed"), pytest.mark.starts_first]
 
@@ -51,7 +51,7 @@ def test_installation(prepared):
     check(not [line for line in asked if "start" in line or "enable" in line],
           f"nothing is started before hamok.conf says what this node is: {asked}")
     verified = subprocess.run(["systemd-analyze", "verify", "--man=no", f"--root={system.root}",
-                               UNIT], text=True, capture_output=True, check=False)
+                               UNIT, AGENT_UNIT], text=True, capture_output=True, check=False)
     about = [line for line in verified.stderr.splitlines() if "hamok" in line]
     check(verified.returncode == 0 and not about, f"systemd-analyze verify: {verified.stderr}")
 
@@ -142,13 +142,13 @@ def test_upgrade_and_removal(prepared):
 
 def check_removal(system, package):
     check(system.run("dpkg", "--remove", "--no-triggers", "hamok-server"), "the package can be removed")
-    check(f"stop {UNIT}" in system.asked(), "the server is stopped")
+    check({f"stop {UNIT}", f"stop {AGENT_UNIT}"} <= set(system.asked()), "the server and the agent are stopped")
     check(not os.path.exists(system.path("usr/bin/hamok-server")), "the program goes")
     check(os.path.exists(system.path("var/lib/hamok/vote")) and os.path.exists(system.path(CONF)),
           "data and configuration stay")
     check(system.install(package) and system.run("dpkg", "--purge", "--no-triggers", "hamok-server"),
           "it can be installed again, and purged")
-    left = [path for path in ("var/lib/hamok", "etc/hamok", "lib/systemd/system/" + UNIT)
+    left = [path for path in ("var/lib/hamok", "etc/hamok", "etc/hamok-agent", "lib/systemd/system/" + UNIT)
             if os.path.exists(system.path(path))]
     check(not left, f"nothing stays then: {left}")
 

@@ -152,6 +152,16 @@ def test_understood_arguments(work):
         expect(re.findall("SENTINEL_MASTER=(.*)", printed), [master] if master else [], "the printed master name")
 
 
+def test_agent(work):
+    for number, (arguments, lines) in enumerate([
+            ("a b --witness c", ["HAMOK_URL=rediss://a:6379,b:6379", "HAMOK_CACERT=/etc/hamok-agent/ca.crt"]),
+            ("--no-tls --client-name all 2001:db8::1", ["HAMOK_URL=redis://[2001:db8::1]:6379,all:6379"])]):
+        check("enable --now hamok-agent" in succeed(work, f"--dir={number}", *arguments.split()), "the steps name it")
+        expect((work / f"{number}/agent.conf").read_text().splitlines()[1:], lines, f"agent.conf for {arguments}")
+    printed = succeed(work, "--no-tls", "--shard", "a", "--shard", "b")
+    check("agent" not in printed and not (work / "hamok-setup/agent.conf").exists(), "shards have no agent")
+
+
 def test_advice_for_clients(work):
     for number, (arguments, phrases) in enumerate(ADVICE):
         printed = succeed(work, f"--dir={number}", *arguments.split())

@@ -33,6 +33,7 @@ import fragmentation
 import growth
 import instructions
 import latency
+import libraries
 import limited
 import manual
 import memory_only
@@ -270,6 +271,7 @@ PARTS = {
     "failover": operations.measure_failover,
     "transfer": operations.measure_transfer,
     "sentinel": discovery.measure_sentinel,
+    "libraries": libraries.measure_libraries,
     "snapshot": operations.measure_snapshot,
     "stream": streaming.measure_stream,
     "restart": operations.measure_restart,
@@ -295,7 +297,7 @@ PARTS = {
 NEEDS = {"peers": ["--redis-8", "--valkey"], "etcd": ["--etcd"], "latency": ["--redis-8", "--valkey", "--etcd"],
          "workloads": ["--redis-8", "--valkey"], "vectors": ["--redis-8"], "fragmentation": ["--redis-8"],
          "cloud": ["--valkey"], "everysec": ["--redis-8"], "memory-only": ["--redis-8"],
-         "broad": ["--redis-8", "--valkey"], "vector-sets": ["--redis-8"]}
+         "broad": ["--redis-8", "--valkey"], "vector-sets": ["--redis-8"], "libraries": ["--redis-8"]}
 
 
 class Report:
@@ -463,7 +465,8 @@ def parse_options(arguments):
                         help="growth, slot-index: how far the data grows")
     parser.add_argument("--plot", metavar="FILE", help="draw what growth costs there, as an SVG")
     parser.add_argument("--quick", action="store_true",
-                        help="SET and GET, P = 1 and 16, 2 pairs, 3 failovers, at most 100 megabytes")
+                        help="SET and GET, P = 1 and 16, 2 pairs, 3 failovers, at most 100 megabytes; "
+                             "libraries: one fault of each kind")
     parser.add_argument("--directive", action="append", default=[],
                         help="one more argument for each Hamok node, e.g. --directive=--raft-fsync --directive=no")
     parser.add_argument("--markdown", metavar="FILE", help="write the tables there")

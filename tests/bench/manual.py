@@ -1,4 +1,4 @@
-"""Writes benchmark results into docs/reference/performance.md, its charts and the README (--update-manual).
+"""Writes benchmark results into docs/reference/performance.md, its charts and other pages (--update-manual).
 
 The page has a block for each part in COLUMNS and each name in OWN_BLOCKS, between <!-- part --> and <!-- END -->."""
 import pathlib
@@ -15,8 +15,10 @@ OWN_BLOCKS = {"workloads": ["workloads", "workloads-leader", "workloads-cpu"], "
               **{part: [part] for part in ("peers", "etcd", "latency", "restart", "vectors", "shards",
                                            "migration", "after-load", "write-cache", "slow-script", "disk-space",
                                            "everysec", "memory-only", "restore", "fetch", "vector-sets",
-                                           "read-modes", "restore-shards")}}
-README_BLOCKS = {"workloads": "workloads-summary"}
+                                           "read-modes", "restore-shards", "libraries")}}
+# A further block of the part, on another page.
+SUMMARIES = {"workloads": (README, "workloads-summary"),
+             "libraries": (ROOT / "docs/start/agent.md", "libraries-summary")}
 # A table, and the line that names its version and machine if they are not those of the block `machine`.
 BLOCK = re.compile(r"<!-- ([\w-]+) -->\n\n(\|.*?)(?:\n\n\*(Hamok [^\n]*)\.\*)?\n\n<!-- END -->", re.DOTALL)
 COLUMNS = {
@@ -55,7 +57,7 @@ def with_tables(page, tables, machine):
 def missing_blocks(parts):
     """The file and the name of each block that the parts need and cannot find."""
     blocks = [(PAGE, name) for part in parts for name in OWN_BLOCKS.get(part, [part] if part in COLUMNS else [])]
-    blocks += [(README, README_BLOCKS[part]) for part in parts if part in README_BLOCKS]
+    blocks += [SUMMARIES[part] for part in parts if part in SUMMARIES]
     return [(path, name) for path, name in blocks if f"<!-- {name} -->\n" not in path.read_text(encoding="utf-8")]
 
 
@@ -67,8 +69,9 @@ def update(part, report, machine):
     if not blocks:
         return
     PAGE.write_text(with_tables(PAGE.read_text(encoding="utf-8"), blocks, machine), encoding="utf-8")
-    if name := README_BLOCKS.get(part):
-        README.write_text(with_block(README.read_text(encoding="utf-8"), name, report.blocks[name]), encoding="utf-8")
+    if part in SUMMARIES:
+        path, name = SUMMARIES[part]
+        path.write_text(with_block(path.read_text(encoding="utf-8"), name, report.blocks[name]), encoding="utf-8")
     if part in ("peers", "etcd") and report.chart.baseline:
         CHART.write_text(report.chart.svg(), encoding="utf-8")
     if part == "vectors":

@@ -155,7 +155,7 @@ class Cluster:
 class RedisServer(Process):
     """Debian's, or the given program, with these lines of redis.conf."""
 
-    def __init__(self, *lines, program="redis-server"):
+    def __init__(self, *lines, program="redis-server", arguments=()):
         self.address = ("127.0.0.1", free_port([]))
         root = scope.directory()
         self.directory = os.path.join(root, "data")
@@ -164,7 +164,7 @@ class RedisServer(Process):
         with open(path, "w", encoding="utf-8") as file:
             file.write("\n".join(["bind 127.0.0.1", f"port {self.address[1]}", 'save ""',
                                   f"dir {self.directory}", *lines, ""]))
-        super().__init__([program, path], os.path.join(root, "redis.log"))
+        super().__init__([program, path, *arguments], os.path.join(root, "redis.log"))
         self.start()
 
     def accepts(self):

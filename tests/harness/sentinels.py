@@ -35,7 +35,8 @@ def fields(reply):
 
 class Network:
     """Relays the connections between nodes. Each node dials from its own loopback address, so the relay knows both
-    ends. It stops reading the connections of an isolated node, which looks like lost packets to both sides."""
+    ends. It stops reading the connections of an isolated node, which looks like lost packets to both sides. Clients
+    dial from 127.0.0.1, and can still reach that node."""
 
     def __init__(self):
         self.isolated = None
@@ -45,20 +46,22 @@ class Network:
         self.is_running = True
         self.thread = threading.Thread(target=self.run, daemon=True)
 
-    def add(self, node, announced_port):
-        listener = socket.create_server(("127.0.0.1", announced_port + nodes.PEER_PORT_DISTANCE))
-        self.selector.register(listener, selectors.EVENT_READ, node)
+    def add(self, port, choose_node, distance=0):
+        """Relays `port` to the port of the node that the function returns, each plus `distance`."""
+        listener = socket.create_server(("127.0.0.1", port + distance))
+        self.selector.register(listener, selectors.EVENT_READ, (choose_node, distance))
 
-    def accept(self, listener, node):
+    def accept(self, listener, choose_node, distance):
         near, (source, _) = listener.accept()
+        node = choose_node()
         try:
-            far = socket.create_connection(("127.0.0.1", node.address[1] + nodes.PEER_PORT_DISTANCE))
+            far = socket.create_connection(("127.0.0.1", node.address[1] + distance))
         except OSError:
             near.close()
             return
         for one, other in ((near, far), (far, near)):
             one.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            self.links[one] = other, (source, node.source_host)
+            self.links[one] = other, () if source == "127.0.0.1" else (source, node.source_host)
             self.selector.register(one, selectors.EVENT_READ)
 
     def relay(self, one):
@@ -85,7 +88,7 @@ class Network:
                 self.selector.register(self.held.pop(), selectors.EVENT_READ)
             for key, _ in self.selector.select(0.05):
                 if key.data is not None:
-                    self.accept(key.fileobj, key.data)
+                    self.accept(key.fileobj, *key.data)
                 elif key.fileobj in self.links:
                     self.relay(key.fileobj)
 
@@ -96,11 +99,43 @@ class Network:
             end.close()
 
 
-class Cluster(nodes.Cluster):
+class Faults:
+    """Each fault lasts for a `with` statement. partition() needs a Network as `self.network`."""
+
+    @contextlib.contextmanager
+    def partition(self, node):
+        """The node cannot reach the others, but clients can reach it."""
+        self.network.isolated = node.source_host
+        yield
+        self.network.isolated = None
+
+    @contextlib.contextmanager
+    def freeze(self, node):
+        """Nobody gets an answer from the node, as if its network cable were pulled."""
+        suspend(node)
+        yield
+        node.process.send_signal(signal.SIGCONT)
+
+    @contextlib.contextmanager
+    def kill(self, node):
+        node.kill()
+        yield
+        node.start()
+
+    @contextlib.contextmanager
+    def restart(self, node):
+        node.process.terminate()
+        node.process.wait(PATIENCE_SECONDS)
+        yield
+        node.start()
+
+
+class Cluster(nodes.Cluster, Faults):
     """Nodes with a Sentinel port each, and with `tls` TLS ports too. With `network`, partition() works."""
 
-    def __init__(self, program, count=3, arguments=(), tls=False, network=False, sentinel_password=None, witnesses=0):
-        super().__init__(program, count, arguments, witnesses)
+    def __init__(self, program, count=3, arguments=(), tls=False, network=False, sentinel_password=None, witnesses=0,
+                 on_disk=False):
+        super().__init__(program, count, arguments, witnesses, on_disk=on_disk)
         self.sentinel_password = sentinel_password
         self.tls = os.path.join(self.root, "tls") if tls else None
         self.network = Network() if network else None
@@ -126,7 +161,7 @@ class Cluster(nodes.Cluster):
             node.command[node.command.index("--cluster") + 1] = ",".join(f"127.0.0.1:{one}" for one in announced)
             node.command += ["--announce", f"127.0.0.1:{port}", "--replica-announce-port", str(node.address[1]),
                              "--bind-source-addr", node.source_host]
-            self.network.add(node, port)
+            self.network.add(port, lambda node=node: node, nodes.PEER_PORT_DISTANCE)
         self.network.thread.start()
 
     def __enter__(self):
@@ -160,33 +195,6 @@ class Cluster(nodes.Cluster):
                 return next((node for node in self.nodes if ports == {str(node.address[1])}), None)
             return None
         return wait_until(agreed, "the Sentinels agree on a master")
-
-    @contextlib.contextmanager
-    def partition(self, node):
-        """The node cannot reach the others, but clients can reach it."""
-        self.network.isolated = node.source_host
-        yield
-        self.network.isolated = None
-
-    @contextlib.contextmanager
-    def freeze(self, node):
-        """Nobody gets an answer from the node, as if its network cable were pulled."""
-        suspend(node)
-        yield
-        node.process.send_signal(signal.SIGCONT)
-
-    @contextlib.contextmanager
-    def kill(self, node):
-        node.kill()
-        yield
-        node.start()
-
-    @contextlib.contextmanager
-    def restart(self, node):
-        node.process.terminate()
-        node.process.wait(PATIENCE_SECONDS)
-        yield
-        node.start()
 
     @contextlib.contextmanager
     def transfer(self, node):

@@ -40,7 +40,7 @@ def upgrade(site, name, package):
 
 def move_snapshots(site):
     """The machines stay the same. tests/arm64 changes the architecture."""
-    pause, save, unpause = Section(PAGE, "Move the snapshots").sessions()
+    pause, save, unpause = Section("docs/reference/platforms.md", "Move the snapshots").sessions()
     site.run(pause + save)
     for name in "abc":
         site.expect(name, "systemctl stop hamok-server", "")

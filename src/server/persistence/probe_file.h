@@ -12,7 +12,7 @@
 #include "src/server/peer/handshake.h"
 #include "storages/core/keyspace/storages.h"
 
-#define ARCHITECTURE_MANUAL_PAGE "docs/operate/upgrade.md#change-the-cpu-architecture"
+#define ARCHITECTURE_MANUAL_PAGE "docs/reference/platforms.md#change-the-cpu-architecture"
 
 enum { PROBE_PERIODS_MAX = 16 };
 

@@ -26,9 +26,8 @@ def test_readme(shell):
 @pytest.mark.heavy
 @pytest.mark.full
 def test_hamok_library(shell):
-    """tests/cluster/embedding runs the examples that embed a node."""
-    page = "docs/start/hamok-library.md"
-    (start,), steps = Section(page, "The library's methods as commands").steps(), []
+    page = "docs/reference/library-examples.md"
+    (start,), steps = Section(page, "The Hamok library's methods: examples").steps(), []
     programs = {"room.py": "Emitter", "events.py": "Events of maps, queues and records"}
     for heading in ("Map", "Queue", "Record", *programs.values()):
         steps += Section(page, heading).steps()

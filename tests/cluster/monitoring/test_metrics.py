@@ -209,7 +209,7 @@ def test_files_name_existing_metrics(text):
         check(len(named) > 10, f"{path.name} names metrics")
         expect(named - series_names(text), set(), f"unknown metrics in {path.name}")
     alerts = set(re.findall(r"- alert: (\w+)", (MONITORING / "alerts.yml").read_text()))
-    for path in (MONITORING / "alerts-test.yml", build.ROOT / "docs/operate/monitoring.md"):
+    for path in (MONITORING / "alerts-test.yml", build.ROOT / "docs/reference/monitoring.md"):
         expect(set(re.findall(r"\bHamok[A-Z]\w+", path.read_text())), alerts, f"the alerts in {path.name}")
 
 

@@ -101,7 +101,7 @@ def test_installed_files(site, prefix):
     header, page = (prefix / "include/hamok.h").read_text(), (prefix / "share/man/man3/libhamok.3").read_text()
     functions = re.findall(r"^\w.*\b(hamok_\w+)\(", header, re.M)
     expect(set(symbols.split()), {"HAMOK_0", *(f"{name}@@HAMOK_0" for name in functions)}, "the exported symbols")
-    check(len(functions) == 5 and all(f".BR {name} ()" in page for name in functions), "the man page has them all")
+    check(len(functions) == 6 and all(f".BR {name} ()" in page for name in functions), "the man page has them all")
     expect(os.listdir(prefix / "include"), ["hamok.h"], "the headers")
 
 

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -56,10 +55,12 @@ static void report_to_library(const char *message) {
         (void)send(STDIN_FILENO, message, strlen(message), MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
+/* Requires a socket that has been opened. */
 static const char *socket_directory(void) {
     static char path[sizeof(struct sockaddr_un)];
     snprintf(path, sizeof(path), "%s", self.settings->socket);
-    return dirname(path);
+    *strrchr(path, '/') = '\0';
+    return path;
 }
 
 /* --- Listening -------------------------------------------------------------------------------- */

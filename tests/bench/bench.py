@@ -40,6 +40,7 @@ import memory_only
 import modules
 import operations
 import peers
+import proxied
 import read_modes
 import replicated
 import restoring
@@ -272,6 +273,9 @@ PARTS = {
     "transfer": operations.measure_transfer,
     "sentinel": discovery.measure_sentinel,
     "libraries": libraries.measure_libraries,
+    "agent": proxied.measure_agent,
+    "agent-pauses": proxied.measure_agent_pauses,
+    "agent-memory": proxied.measure_agent_memory,
     "snapshot": operations.measure_snapshot,
     "stream": streaming.measure_stream,
     "restart": operations.measure_restart,

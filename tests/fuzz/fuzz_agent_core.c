@@ -56,8 +56,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         input = bytes_slice(input, 2 + piece.size, SIZE_MAX);
     }
     if (box.client != NULL) agent_box_close(&box, box.client);
-    for (char host = 'a'; host < 'a' + AGENT_BOX_NODES; host++)
-        agent_box_kill(&box, host);
+    for (int i = 0; i < AGENT_BOX_NODES; i++)
+        agent_box_kill(&box, (char)('a' + i));
     agent_stop(box.agent);
     for (int seconds = 0; !agent_has_stopped(box.agent); seconds++) {
         CHECK(seconds <= 120);

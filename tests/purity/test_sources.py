@@ -12,7 +12,7 @@ from purity.tools import expect_none
 
 pytestmark = pytest.mark.no_sanitizers
 
-PURE_LIBRARIES = {"src/admin/core": "admin_core", "src/health": "health",
+PURE_LIBRARIES = {"src/admin/core": "admin_core", "src/agent/core": "agent_core", "src/health": "health",
                   "base": "base", "raft": "raft", "resp": "resp", "src/lua": "engine", "src/replica": "replica",
                   "src/sentinel": "sentinel", "storages": "storages"}
 WRITE_MANUAL = build.DIRECTORY / "src/manual/write_manual"

@@ -235,8 +235,8 @@ static void take_frame(struct agent *agent, struct session *session,
                        const struct agent_frame *frame) {
     bool is_resuming = session->link_state == LINK_RESUMING;
     if ((frame->flags & AGENT_NOT_KEPT) != 0 || !is_in_order(session, frame)) {
-        session->round.is_not_kept |= (frame->flags & AGENT_NOT_KEPT) != 0;
         link_lose(agent, session);
+        session->round.is_not_kept |= (frame->flags & AGENT_NOT_KEPT) != 0;
     } else if (session->link_state == LINK_ENDING) {
         if ((frame->flags & AGENT_DONE) != 0) session->ledger = 0;
     } else if (is_resuming ? (frame->flags & AGENT_CLOSE) != 0

@@ -183,7 +183,7 @@ static void take_identity(struct agent *agent, struct node *node, const struct p
         return;
     }
     set_id(agent, node, ping->node);
-    set_result(agent, node, ping->result, BYTES("it is a witness"));
+    set_result(agent, node, ping->result, BYTES(""));
     names_learn(agent, node, ping->members);
 }
 
@@ -192,8 +192,10 @@ static void take_answer(struct agent *agent, struct node *node, struct bytes lin
     /* -BUSY names no cluster, so it counts only on a connection that has passed before. */
     if (ping.result == PING_BUSY && !(node->probe_has_answered && node->id[0] != '\0'))
         ping.result = PING_FAILED;
-    if (ping.result <= PING_WITNESS)
+    if (ping.result <= PING_FOLLOWER)
         take_identity(agent, node, &ping);
+    else if (ping.result == PING_WITNESS) /* It answers even before it has joined a cluster. */
+        set_result(agent, node, ping.result, BYTES("it is a witness"));
     else if (line.size == 0 || line.data[0] != '-')
         set_result(agent, node, ping.result, BYTES("its reply is not that of a Hamok node"));
     else if (ping.result == PING_UNSUPPORTED && line.data[1] == 'E')
@@ -201,7 +203,7 @@ static void take_answer(struct agent *agent, struct node *node, struct bytes lin
                    BYTES("it is an older node, or no data port of Hamok"));
     else
         set_result(agent, node, ping.result, bytes_slice(line, 1, SIZE_MAX));
-    node->probe_has_answered |= node->is_fresh || node->result == PING_WITNESS;
+    node->probe_has_answered |= node->is_fresh;
 }
 
 void probe_received(struct agent *agent, struct channel *probe) {

@@ -271,7 +271,7 @@ Test(agent, invalidates_a_cache_at_the_loss_and_after_the_repeated_replies) {
 
 Test(agent, fails_new_commands_after_five_seconds) {
     start();
-    for (char host = 'a'; host <= 'c'; host++)
+    for (char host = 'c'; host >= 'a'; host--)
         agent_box_kill(&box, host);
     SEND("A\n");
     agent_box_pass(&box, 4900);

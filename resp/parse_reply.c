@@ -229,6 +229,31 @@ enum reply_status parse_reply(struct bytes data, struct reply_value **value, siz
     return REPLY_DONE;
 }
 
+bool reply_is_single(struct bytes data) {
+    for (uint64_t left = 1; left > 0; left--) {
+        const char *end = data.size < 3 ? NULL : memchr(data.data, '\n', data.size);
+        if (end == NULL || end < data.data + 2 || end[-1] != '\r') return false;
+        char type = data.data[0];
+        struct bytes line = bytes_of(data.data + 1, (size_t)(end - data.data) - 2);
+        data = bytes_slice(data, line.size + 3, SIZE_MAX);
+        if (memchr("+-:,#(_", type, 7) != NULL) continue;
+        int64_t size;
+        if (!number_parse_i64(line, &size) || size > (int64_t)data.size) return false;
+        if (size == -1 && (type == '$' || type == '*')) continue;
+        if (size < 0) return false;
+        if (type == '*' || type == '~' || type == '%') {
+            left += (uint64_t)size * (type == '%' ? 2 : 1);
+            if (left > data.size + 1) return false;
+        } else if ((type == '$' || type == '=') &&
+                   bytes_equal(bytes_slice(data, (size_t)size, 2), BYTES("\r\n"))) {
+            data = bytes_slice(data, (size_t)size + 2, SIZE_MAX);
+        } else {
+            return false;
+        }
+    }
+    return data.size == 0;
+}
+
 void reply_value_destroy(struct reply_value *value) {
     if (value == NULL) return;
     release_contents(value);

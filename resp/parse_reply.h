@@ -57,6 +57,10 @@ enum reply_status { REPLY_NEED_MORE, REPLY_DONE, REPLY_MALFORMED };
 enum reply_status parse_reply(struct bytes data, struct reply_value **value,
                               size_t *consumed) MUST_USE;
 
+/* Whether the bytes are framed as exactly one reply, without a push, an attribute or a bulk error.
+ * It allocates nothing, has no limit of depth, and does not check the contents of a line. */
+bool reply_is_single(struct bytes data);
+
 void reply_value_destroy(struct reply_value *value); /* NULL is allowed. */
 
 /* Appends the tree on one line, in a form that is equal for equal trees:

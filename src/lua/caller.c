@@ -14,6 +14,7 @@
 #include "src/lua/script_info.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/command/module_table.h"
+#include "storages/core/command/once_syntax.h"
 #include "storages/core/command/restrictions.h"
 #include "storages/core/command/wait_arguments.h"
 #include "storages/core/delivery/delivery.h"
@@ -254,15 +255,10 @@ const char caller_no_memory[] = REPLY_NO_MEMORY;
 /* Of XREAD and XREADGROUP: other commands that could wait take what is there. */
 static const char *why_not_waiting(const struct command *command, const struct bytes *args,
                                    uint32_t count) {
-    bool is_group = strcmp(command->name, "xreadgroup") == 0;
-    if (!is_group && strcmp(command->name, "xread") != 0) return NULL;
-    for (uint32_t i = is_group ? 4 : 1; i < count; i++) {
-        if (bytes_equal_ignoring_case(args[i], BYTES("streams"))) return NULL;
-        if (bytes_equal_ignoring_case(args[i], BYTES("block")))
-            return is_group ? "ERR xreadgroup command is not allowed with BLOCK option from scripts"
-                            : "ERR xread command is not allowed with BLOCK option from scripts";
-    }
-    return NULL;
+    if (!command_has_block_option(command, args, count)) return NULL;
+    return strcmp(command->name, "xreadgroup") == 0
+               ? "ERR xreadgroup command is not allowed with BLOCK option from scripts"
+               : "ERR xread command is not allowed with BLOCK option from scripts";
 }
 
 /* NULL if the script does not follow rename-command, or no command is renamed. */
@@ -484,6 +480,8 @@ static const char *why_refused(struct caller *caller, const struct command *comm
         const char *refusal = restriction_refusal(outer->restrictions, command);
         if (refusal != NULL) return refusal;
     }
+    if (UNLIKELY((command->flags & COMMAND_READS_INDEX) != 0) && caller->stores_reply)
+        return "ERR a script inside ONCE cannot run a search query: send the query from the client";
     if (UNLIKELY(caller->has_queried || (command->flags & COMMAND_READS_INDEX) != 0) &&
         !caller->is_read_only) {
         const char *refusal = query_refusal(caller, command);
@@ -671,11 +669,13 @@ static void call_if_allowed(struct caller *caller, const struct command *command
     if (refusal != NULL) {
         reply_error(reply, refusal);
         caller->errors++;
+        caller->was_refused = true;
         if (command != NULL) tell_witness(caller, &call, 0, true);
         return;
     }
     bool writes = may_write(command);
     caller->has_called_write |= writes;
+    caller->has_published |= writes && (command->flags & COMMAND_PUBSUB) != 0;
     caller->may_have_written |= writes;
     bool is_query = UNLIKELY((command->flags & COMMAND_READS_INDEX) != 0);
     if (UNLIKELY(caller->outer->is_trial) &&

@@ -22,10 +22,11 @@ struct caller {
     bool is_read_only, has_written;
     bool may_have_written; /* also by what is no write, but has to run in the log */
     bool has_called_write; /* the same, without TIME */
-    bool has_queried;      /* it has called a search query */
-    bool is_probe;         /* it runs again unless it is stopped, so it ends at a query */
-    bool may_take_memory;  /* although there is none left (allow-oom) */
-    bool keeps_slot;       /* in cluster mode: all its keys must be in `scope` */
+    bool has_published;
+    bool has_queried;     /* it has called a search query */
+    bool is_probe;        /* it runs again unless it is stopped, so it ends at a query */
+    bool may_take_memory; /* although there is none left (allow-oom) */
+    bool keeps_slot;      /* in cluster mode: all its keys must be in `scope` */
     bool keeps_slot_until_write;
     bool is_strict;       /* standalone-strict-scripts applies */
     bool guards_all_keys; /* its rule for commands such as KEYS applies */
@@ -34,6 +35,8 @@ struct caller {
     struct slot_scope scope;
     struct running_script script; /* runner.c sets what stays the same during the run */
     bool is_killed;
+    bool stores_reply;            /* inside ONCE, so its reply must be the same on every node */
+    bool was_refused;             /* one of its calls was not allowed to run */
     bool lacked_node;             /* INFO or OBJECT would have returned more outside the log */
     uint64_t first_digest;        /* the rolling digest when the program began */
     uint64_t first_message_bytes; /* outbox.message_bytes then */

@@ -82,6 +82,7 @@ engine_sources = files(
   'lib/library_base.c',
   'lib/library_redis.c',
   'loading.c',
+  'once.c',
   'probe.c',
   'runner.c',
   'sandbox.c',

@@ -215,6 +215,7 @@ static struct run_result run_program(struct command_call *call,
     uint64_t began = work->done;
     struct runner *runner = runner_of(call->storages);
     size_t reply_before = call->reply->out == NULL ? 0 : call->reply->out->size;
+    caller.stores_reply = runner->report != NULL;
     runner->is_running = true;
     engine_run(runner->engine, &run);
     runner->is_running = false;
@@ -226,6 +227,10 @@ static struct run_result run_program(struct command_call *call,
     else if (UNLIKELY(caller.is_incomplete) && run.outcome == ENGINE_DONE)
         reply_incomplete(call->reply, reply_before);
     caller_end(&caller, &run);
+    if (UNLIKELY(caller.stores_reply))
+        *runner->report =
+            (struct program_report){.has_effect = caller.host.has_changed || caller.has_published,
+                                    .is_final = run.stop == 0 && !caller.was_refused};
     if (caller.host.has_changed) report_if_partial(&caller, &run);
     /* A read that has met an expired key would run again. */
     if (UNLIKELY(caller.is_killed)) call->deadline_met_ms = 0;
@@ -236,9 +241,10 @@ static struct run_result run_program(struct command_call *call,
         record_run_until_query(&caller, &run, began);
     else if (!call->only_reads)
         record_run(&caller, &run);
-    return (struct run_result){
-        caller.may_have_written, caller.is_killed || run.outcome == ENGINE_BUDGET,
-        caller.lacked_node && !caller.has_called_write && !caller.has_queried};
+    return (struct run_result){caller.may_have_written,
+                               caller.is_killed || run.outcome == ENGINE_BUDGET,
+                               caller.lacked_node && !caller.has_called_write &&
+                                   !caller.has_queried && !caller.stores_reply};
 }
 
 static struct run_result run_probe(struct command_call *call, const struct engine_program *program,

@@ -6,10 +6,17 @@
 #include "src/lua/functions.h"
 #include "src/lua/vm/shebang.h"
 
+/* How a program inside ONCE has ended. Zeroed: it has not started. */
+struct program_report {
+    bool has_effect; /* it has changed the state or sent a message */
+    bool is_final;   /* no limit has stopped it, and none of its calls was refused */
+};
+
 struct runner {
     struct engine *engine;
     struct functions functions;
-    bool is_running; /* a program occupies the engine, so no library can be loaded */
+    bool is_running;               /* a program occupies the engine, so no library can be loaded */
+    struct program_report *report; /* set by ONCE while its script runs; otherwise NULL */
 };
 
 struct runner *runner_of(struct storages *storages);

@@ -4,8 +4,10 @@
  * there, so EVALSHA finds it everywhere. A read runs on one node and leaves nothing. */
 #include "src/lua/script_commands.h"
 
+#include "src/lua/once.h"
 #include "src/lua/runner.h"
 #include "src/lua/vm/shebang.h"
+#include "storages/core/command/once_syntax.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/scripts/scripts.h"
 #include "storages/generic/intake.h"
@@ -444,6 +446,23 @@ static const struct command script_commands[] = {
      .complexity = "O(N) for N bytes of source",
      .summary = "Return the source of a cached script",
      .arguments = "s:sha1"},
+    {.id = COMMAND_ID_ONCE,
+     .name = "once",
+     .run = once_run,
+     .arity = -3,
+     .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
+     .flags = COMMAND_SCRIPTED | COMMAND_MAY_REPLICATE | COMMAND_NOSCRIPT | COMMAND_MOVABLEKEYS,
+     .keys = {.first = 1, .last = 1, .step = 1},
+     .key_flags = "RW ACCESS INSERT;? RW ACCESS UPDATE",
+     .key_notes = "The token, which stores the reply;The keys of the command",
+     .level = LEVEL_OF_ONCE,
+     .categories = "write",
+     .group = "generic",
+     .since = "7.0.0",
+     .complexity = "That of the command, and O(N) for N bytes of its arguments and reply",
+     .summary = "Run a command unless its token exists, and store its reply under the token",
+     .arguments = "k:token#0 i:seconds=EX? s:command s:argument?*"},
 };
 
 const struct command_family script_family = {script_commands, COUNT_OF(script_commands)};

@@ -38,6 +38,7 @@ import limited
 import manual
 import memory_only
 import modules
+import once
 import operations
 import peers
 import proxied
@@ -286,6 +287,7 @@ PARTS = {
     "full-sync": following.measure_full_sync,
     "waiting": waiting.measure_waiting,
     "scripts": scripting.measure_scripts,
+    "once": once.measure_once,
     "users": limited.measure_users,
     "cluster-mode": cluster_mode.measure_cluster_mode,
     "slot-index": cluster_mode.measure_slot_index,

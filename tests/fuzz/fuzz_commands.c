@@ -9,6 +9,8 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "resp/request.h"
+#include "src/lua/script_commands.h"
+#include "storages/core/command/once_syntax.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/subscribers/emitter.h"
 #include "storages/search/index/indexes.h"
@@ -41,6 +43,10 @@ static void box_init(struct box *box) {
     *box =
         (struct box){.clients = {1, 2, 3}, .last_client = 3, .registry = command_registry_create()};
     storages_register(box->registry);
+    for (uint32_t i = 0; i < script_family.count; i++)
+        if (script_family.commands[i].id == COMMAND_ID_ONCE)
+            command_registry_add(box->registry,
+                                 &(struct command_family){&script_family.commands[i], 1});
     for (unsigned i = 0; i < STORAGES_COUNT; i++) {
         box->storages[i] = storages_create(random_mix(i));
         storages_set_now(box->storages[i], 1000);
@@ -205,6 +211,23 @@ static void run_on_both(struct box *box, const struct command *command, const st
     CHECK(command->place == COMMAND_LOG || !changed);
 }
 
+/* Repeats some commands inside ONCE. Both storages then store the reply, and a resend that finds a
+ * token changes nothing. */
+static void run_and_resend(struct box *box, const struct command *command, const struct bytes *args,
+                           uint32_t count) {
+    run_on_both(box, command, args, count);
+    if (box->seed % 8 != 0 || count > ARGS_MAX) return;
+    char token[] = {'t', (char)('0' + box->seed / 8 % 64)};
+    struct bytes wrapped[ARGS_MAX + 2] = {BYTES("once"), bytes_of(token, sizeof(token))};
+    memcpy(wrapped + 2, args, count * sizeof(*args));
+    const struct command *once = command_by_id(box->registry, COMMAND_ID_ONCE);
+    run_on_both(box, once, wrapped, count + 2);
+    if (box->out.data[0] == '-') return;
+    uint64_t digest = storages_rolling_digest(box->storages[0]);
+    run_on_both(box, once, wrapped, count + 2);
+    CHECK(storages_rolling_digest(box->storages[0]) == digest);
+}
+
 static void run_command(struct box *box, const struct command *command, struct input *input) {
     size_t ends[ARGS_MAX + 1];
     struct bytes args[ARGS_MAX + 1];
@@ -222,7 +245,7 @@ static void run_command(struct box *box, const struct command *command, struct i
         size_t start = i == 0 ? 0 : ends[i - 1];
         args[i] = bytes_of(box->text.data + start, ends[i] - start);
     }
-    run_on_both(box, command, args, count);
+    run_and_resend(box, command, args, count);
 }
 
 /* Bytes beyond the rows: what happens between commands. */
@@ -254,7 +277,7 @@ static void run_request(struct box *box, const struct bytes *args, uint32_t coun
         group_end(box);
     } else {
         const struct command *command = command_resolve(box->registry, args, count, &reply);
-        if (command != NULL) run_on_both(box, command, args, count);
+        if (command != NULL) run_and_resend(box, command, args, count);
     }
 }
 

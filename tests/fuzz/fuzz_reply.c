@@ -33,14 +33,32 @@ static void check_extent(struct bytes input, const struct reply_value *value, si
     free(block);
 }
 
+static bool has_side_message(const struct reply_value *value) {
+    bool has =
+        value->attribute != NULL || value->type == REPLY_PUSH || value->type == REPLY_BULK_ERROR;
+    for (size_t i = 0; i < value->count; i++)
+        has |= has_side_message(&value->elements[i]);
+    return has;
+}
+
+/* The two parsers must agree where a reply ends. */
+static void check_single(struct bytes input, const struct reply_value *value, size_t value_size) {
+    bool is_single = reply_is_single(bytes_slice(input, 0, value_size));
+    CHECK(is_single == !has_side_message(value));
+    CHECK(!reply_is_single(bytes_slice(input, 0, value_size - 1)));
+    CHECK(value_size == input.size || !reply_is_single(input));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct bytes input = bytes_of(data, size);
     struct reply_value *value;
     char *block;
     size_t value_size;
+    (void)reply_is_single(input);
     if (parse_exactly(input, &value, &value_size, &block) == REPLY_DONE) {
         CHECK(value_size <= size);
         check_extent(input, value, value_size);
+        check_single(input, value, value_size);
         CHECK(reply_type_name(value->type) != NULL);
         struct buffer dump = {0};
         reply_value_dump(value, &dump);

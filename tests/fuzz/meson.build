@@ -14,7 +14,7 @@ fuzz_targets = [
   [agent_box, ['agent_core']],
   [bootstrap_plan, ['bootstrap_plan']],
   [config, ['config', 'config_record', 'time_text']],
-  [engine, ['script']],
+  [engine, ['commands', 'script']],
   [founding, ['founding_answer', 'identity', 'joining', 'profile']],
   [handshake, ['handshake']],
   [[lua, lua_program], ['lua_bit', 'lua_json', 'lua_msgpack', 'lua_pattern', 'lua_struct']],
@@ -23,7 +23,7 @@ fuzz_targets = [
     'skips', 'snapshot_packets', 'source']],
   [resp, ['reply', 'request']],
   [sentinel, ['sentinel']],
-  [storages, ['accounts', 'attribute_filter', 'commands', 'expression', 'filters', 'graph_file', 'hyperloglog', 'json',
+  [storages, ['accounts', 'attribute_filter', 'expression', 'filters', 'graph_file', 'hyperloglog', 'json',
     'json_cbor', 'json_regex', 'libraries', 'pipeline', 'query', 'rdb', 'rdb_transcode', 'schema', 'shard_balancing',
     'shard_entries', 'shard_state', 'slot_transfer', 'time_series', 'users', 'vector_set']],
 ]

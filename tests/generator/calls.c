@@ -2,6 +2,9 @@
  * storages/core/command/command_docs.c. */
 #include "tests/generator/calls.h"
 
+#include <stdio.h>
+
+#include "storages/core/command/once_syntax.h"
 #include "tests/generator/samples.h"
 #include "tests/generator/values.h"
 
@@ -261,8 +264,32 @@ bool call_takes_keys(const struct command *command) {
     return command->key_flags != NULL && (command->flags & COMMAND_PUBSUB) == 0;
 }
 
+void call_begin_once(struct generator *generator, struct words *words) {
+    char token[16];
+    (void)snprintf(token, sizeof(token), "token%u", generator_below(generator, 5000));
+    words_add_text(words, "once");
+    if (generator_one_in(generator, 20))
+        template_words(generator, "{key}|{anykey}|{empty}", words);
+    else
+        words_add_text(words, token);
+    template_words(generator, "ex 1|ex 1|ex 2|", words);
+}
+
+static bool generate_once(struct generator *generator, enum call_style style, struct words *words) {
+    const struct command *inner;
+    do {
+        inner = generator->rows[generator_below(generator, generator->row_count)];
+    } while (!call_takes_keys(inner) || inner->id == COMMAND_ID_ONCE || inner->arguments == NULL);
+    call_begin_once(generator, words);
+    bool names_sample =
+        call_generate(generator, inner, style == CALL_MANGLED ? CALL_PLAUSIBLE : style, words);
+    if (style == CALL_MANGLED) mangle(generator, words, 1);
+    return names_sample && style != CALL_MANGLED;
+}
+
 bool call_generate(struct generator *generator, const struct command *command,
                    enum call_style style, struct words *words) {
+    if (command->id == COMMAND_ID_ONCE) return generate_once(generator, style, words);
     const char *bar = strchr(command->name, '|');
     words_add(words, bytes_of(command->name, strcspn(command->name, "|")));
     if (bar != NULL) words_add_text(words, bar + 1);

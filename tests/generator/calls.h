@@ -16,3 +16,6 @@ bool call_takes_keys(const struct command *command);
 /* Fills the empty `words`. Returns whether the generator's sample is among the call's keys. */
 bool call_generate(struct generator *generator, const struct command *command,
                    enum call_style style, struct words *words);
+
+/* Appends ONCE with its token and option; a command has to follow. */
+void call_begin_once(struct generator *generator, struct words *words);

@@ -1,6 +1,7 @@
 /* units.c: see units.h. */
 #include "tests/generator/units.h"
 
+#include "storages/core/command/once_syntax.h"
 #include "tests/generator/programs.h"
 #include "tests/generator/samples.h"
 #include "tests/generator/searches.h"
@@ -171,8 +172,28 @@ static void make_greedy(struct generator *generator, enum unit_mode mode,
     wrap_in_script(call, commands);
 }
 
+static bool has_once(const struct generator *generator) {
+    for (uint32_t i = 0; i < generator->row_count; i++)
+        if (generator->rows[i]->id == COMMAND_ID_ONCE) return true;
+    return false;
+}
+
+/* Sends the last command again inside ONCE, and resends that. Every node then stores its reply, so
+ * the digests show a reply that differs between nodes. */
+static void repeat_in_once(struct generator *generator, struct commands *commands) {
+    uint32_t last = commands->count - 1;
+    for (uint32_t from = last; from < last + 2; from++) {
+        struct words *copy = commands_add(commands);
+        if (from == last) call_begin_once(generator, copy);
+        for (uint32_t k = 0; k < words_count(&commands->at[from]); k++)
+            words_add(copy, words_at(&commands->at[from], k));
+    }
+}
+
 static void add_sequel(struct generator *generator, const struct unit_plan *plan,
                        struct commands *commands, struct unit *unit) {
+    if (plan->mode != UNIT_SCRIPT && generator_one_in(generator, 12) && has_once(generator))
+        repeat_in_once(generator, commands);
     add_neighbors(generator, commands, unit);
     if (generator_one_in(generator, 30))
         template_commands(generator, "swapdb 0 1|swapdb 0 1|flushdb|move {key} 1", commands);

@@ -25,6 +25,7 @@ enum {
     WATCHER_OPEN_MAX = 200,
     CONFIGURATIONS_MAX = 500000,
     SPLIT_PARTS_MAX = 4,
+    ATTEMPTS_MAX = 8,
 };
 
 /* What the next reply on a connection belongs to. */
@@ -71,6 +72,7 @@ struct record {
     enum outcome outcome;
     uint32_t node, healings; /* healings: the world's when it was asked */
     uint32_t parts;          /* WAITING_SPLIT: how many records its command has */
+    uint32_t attempts;       /* how often it was sent inside ONCE; 0: it is sent without */
 };
 
 struct client {
@@ -111,6 +113,7 @@ struct clients {
 
     struct record *records;
     size_t record_count, record_capacity;
+    struct buffer resends; /* u64 numbers of open records whose ONCE is to be sent again */
     struct object_use *objects;
     uint32_t object_count, object_capacity;
     uint32_t current[OBJECTS_AT_ONCE], current_count;
@@ -294,6 +297,7 @@ void clients_destroy(struct clients *clients) {
     memory_release(clients->connections);
     memory_release(clients->open);
     memory_release(clients->records);
+    buffer_clear(&clients->resends);
     memory_release(clients->objects);
     memory_release(clients);
 }
@@ -456,6 +460,20 @@ static void settle(struct world *world, size_t index, enum outcome outcome) {
     if (writes && is_present) world->nodes[record->node].serves_again = true;
 }
 
+/* An attempt has had no result. Inside ONCE the operation stays open, and any client repeats it.
+ * The history then has one operation for all attempts. */
+static void fail_attempt(struct world *world, size_t index, enum outcome outcome) {
+    struct clients *clients = world->clients;
+    struct record *record = &clients->records[index];
+    if (record->attempts > 1) outcome = OUTCOME_UNKNOWN; /* A refusal concerns only one attempt. */
+    if (outcome == OUTCOME_NEVER || record->attempts == 0 || record->attempts == ATTEMPTS_MAX) {
+        settle(world, index, outcome);
+        return;
+    }
+    clients->objects[record->operation.object].unknown += record->attempts == 1;
+    buffer_append_u64(&clients->resends, index);
+}
+
 /* The connection is no more: whatever was not answered may or may not have been done. */
 static void lose_connection(struct world *world, uint32_t index, bool by_client) {
     struct client *client = &world->clients->at[index];
@@ -463,7 +481,7 @@ static void lose_connection(struct world *world, uint32_t index, bool by_client)
         const struct waiting *waiting = waiting_at(client, i);
         if (waiting->what == WAITING_SINGLE || waiting->what == WAITING_EXEC ||
             waiting->what == WAITING_EVICTION) {
-            settle(world, waiting->operation, OUTCOME_UNKNOWN);
+            fail_attempt(world, waiting->operation, OUTCOME_UNKNOWN);
         } else if (waiting->what == WAITING_SPLIT) {
             for (uint32_t k = 0; k < world->clients->records[waiting->operation].parts; k++)
                 settle(world, waiting->operation + k, OUTCOME_UNKNOWN);
@@ -618,12 +636,57 @@ static void write_command(struct world *world, struct buffer *out, uint32_t obje
         dialogue_write_script(out, object, command, only_reads(world, command));
 }
 
+/* In one seed of three. Other seeds draw no random number here. */
+static bool uses_once(struct world *world, const struct history_command *command) {
+    return random_mix(world->options->seed ^ 0x4f6e) % 3 == 0 && !world->clients->stopped &&
+           history_call_writes(command->call) && clients_have_reached_level(world, LEVEL_OF_ONCE) &&
+           world_chance(world, 700);
+}
+
+/* All attempts of a record have the same bytes. */
+static void ask_once(struct world *world, struct client *client, struct buffer *out, size_t index) {
+    struct record *record = &world->clients->records[index];
+    uint32_t object = record->operation.object;
+    uint32_t named = cluster_mode_is_used(world) ? object | DIALOGUE_HASH_TAG : object;
+    struct buffer inner = {0};
+    if (world->clients->script_per_mille > 0 && index % 4 == 0)
+        dialogue_write_script(&inner, named, record->operation.commands, false);
+    else
+        dialogue_write_command(&inner, named, record->operation.commands);
+    char token[48], *arguments;
+    int size = snprintf(token, sizeof(token), "t{%u}%zu", object, index);
+    unsigned long count = strtoul(inner.data + 1, &arguments, 10);
+    buffer_append_format(out, "*%lu\r\n$4\r\nONCE\r\n$%d\r\n%s", count + 2, size, token);
+    buffer_append(out, arguments, inner.size - (size_t)(arguments - inner.data));
+    buffer_clear(&inner);
+    record->attempts++;
+    expect(client, WAITING_SINGLE, index);
+}
+
+/* Either attempt may be the one that runs, so the operation keeps no connection's order. */
+static bool resend(struct world *world, struct client *client, struct buffer *out) {
+    struct buffer *resends = &world->clients->resends;
+    if (resends->size == 0 || client->watches) return false;
+    resends->size -= sizeof(uint64_t);
+    size_t index = load_u64(resends->data + resends->size);
+    struct record *record = &world->clients->records[index];
+    record->operation.connection = (uint32_t)(INT32_MAX - index);
+    record->node = client->node;
+    record->healings = UINT32_MAX; /* A stored reply does not show that the node takes writes. */
+    ask_once(world, client, out, index);
+    return true;
+}
+
 static void ask(struct world *world, struct client *client, struct buffer *out, uint32_t object,
                 const struct history_command *commands, uint32_t count) {
     size_t index = begin_operation(world, client, object);
     struct history_operation *operation = &world->clients->records[index].operation;
     memcpy(operation->commands, commands, count * sizeof(*commands));
     operation->count = count;
+    if (count == 1 && uses_once(world, commands)) {
+        ask_once(world, client, out, index);
+        return;
+    }
     if (count == 1) {
         write_command(world, out, object, commands,
                       standalone_has_client(world, client->connection->client));
@@ -777,6 +840,7 @@ static void expect_transaction(struct client *client, uint64_t number, uint32_t 
 static void ask_object(struct world *world, struct client *client, struct buffer *out,
                        uint32_t object) {
     struct clients *clients = world->clients;
+    if (resend(world, client, out)) return;
     uint32_t count = 1;
     bool group = !client->watches && world_chance(world, clients->group_per_mille);
     if (group) count = (uint32_t)world_between(world, 2, HISTORY_GROUP_MAX);
@@ -1507,8 +1571,10 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
     case WAITING_SINGLE:
     case WAITING_EXEC:
         if (dialogue_certainly_not(value)) {
-            settle(world, waiting.operation, OUTCOME_NEVER);
+            fail_attempt(world, waiting.operation, OUTCOME_NEVER);
         } else {
+            world->result->figures.resends_answered +=
+                clients->records[waiting.operation].attempts > 1;
             fine =
                 read_results(&clients->records[waiting.operation].operation, waiting.what, value);
             settle(world, waiting.operation, OUTCOME_DONE);

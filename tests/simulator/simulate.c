@@ -188,7 +188,7 @@ static bool is_counted(const struct options *options, const char *name) {
         "halts_behind_a_peer",   "tolerances_checked",     "witness_promises",
         "successions",           "successions_priority_0", "successions_halted",
         "successions_restarted", "witness_copies_loaded",  "digests_diverged",
-        "publish_direct"};
+        "publish_direct",        "resends_answered"};
     static const char *const never_standalone[] = {"clusters_formed_by_claims",
                                                    "claims_beaten_after_join",
                                                    "shards_restored",

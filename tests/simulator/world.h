@@ -94,6 +94,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(acknowledged_writes)                                                                         \
     X(groups)                                                                                      \
     X(unknown)                                                                                     \
+    X(resends_answered)                                                                            \
     X(not_executed)                                                                                \
     X(batches_resent)                                                                              \
     X(batches_duplicate)                                                                           \

@@ -28,6 +28,7 @@ OPTIONS = ("--raft-unsealed-timeout", "60000", "--raft-give-up-timeout", "60000"
 # nodes are upgraded. Every write command that is not in interface.facts needs a row.
 NEWER = (
     (("RAFT", "SET", "min-replicas-to-write", 0), b"OK"),
+    (("ONCE", "once:token", "INCR", "once:counter"), 1),
 )
 # Writes by commands that every version knows, so it need not wait for a level.
 FREE = {"command migrate"}

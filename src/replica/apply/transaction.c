@@ -93,7 +93,9 @@ static const struct command *take_command(struct apply *apply,
  * runs. Without one, the session may already have the protocol of a HELLO later in the pipeline. */
 static uint8_t protocol_of(const struct apply_transaction *transaction,
                            const struct command_record *record) {
-    bool changes_now = transaction->has_own && transaction->session != NULL;
+    /* Every node stores the reply of ONCE, so only the log may decide its protocol. */
+    bool changes_now =
+        transaction->has_own && transaction->session != NULL && record->id != COMMAND_ID_ONCE;
     return changes_now ? transaction->session->protocol : record->flags & RECORD_PROTOCOL;
 }
 

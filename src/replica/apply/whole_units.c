@@ -25,14 +25,17 @@ struct outline {
 };
 
 static void add_record(struct outline *outline, const struct replica *replica,
-                       const struct command_record *record) {
-    const struct command *command = command_by_id(replica->config.registry, record->id);
+                       struct command_record *record) {
+    const struct command_registry *registry = replica->config.registry;
+    struct bytes inner = record_unwrap_once(record); /* Each retry may have another token. */
+    const struct command *command =
+        inner.size > 0 ? command_find(registry, inner) : command_by_id(registry, record->id);
     if (command == NULL) return;
     outline->subscribes |= (command->flags & COMMAND_SUBSCRIBES) != 0;
     if ((command->flags & COMMAND_SCRIPTED) == 0 || record->count == 0) {
         outline->may_administer |= command->place == COMMAND_LOG && command->key_flags == NULL &&
                                    (command->flags & COMMAND_PUBSUB) == 0;
-        outline->commands |= 1ULL << hash_chain(0, record->id) % 64;
+        outline->commands |= 1ULL << hash_chain(0, command->id) % 64;
         return;
     }
     struct bytes name = bytes_of(record->bytes, load_u32(record->sizes));

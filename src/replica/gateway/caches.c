@@ -168,7 +168,9 @@ void caches_begin_unit(struct replica *replica, struct unit *unit) {
 static void track_record(struct replica *replica, struct session *session,
                          const struct command_record *record, uint64_t changes_before) {
     const struct command *command = command_by_id(replica->config.registry, record->id);
-    if (command == NULL || (command->flags & (COMMAND_READONLY | COMMAND_SCRIPTED)) == 0) return;
+    if (command == NULL || (command->flags & (COMMAND_READONLY | COMMAND_SCRIPTED)) == 0 ||
+        command->id == COMMAND_ID_ONCE)
+        return;
     struct request_args args;
     struct request request = request_of_record(command, record, request_args_init(&args, record));
     struct buffer positions = {0};

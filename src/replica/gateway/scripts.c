@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "src/replica/gateway/fanout.h"
 #include "src/replica/remote/all_keys.h"
+#include "storages/core/command/once_syntax.h"
 
 /* --- asking the shards ------------------------------------------------------------------------ */
 
@@ -214,7 +215,8 @@ static bool supply_script(struct script_supply *supply, struct fanout_step *step
 
 static bool may_add_script(struct bytes records) {
     for (struct command_record record; command_record_take(&records, &record);)
-        if (record.id == ID_EVAL || record.id == ID_EVAL_RO || record.id == ID_SCRIPT_LOAD)
+        if (record.id == ID_EVAL || record.id == ID_EVAL_RO || record.id == ID_SCRIPT_LOAD ||
+            record.id == COMMAND_ID_ONCE)
             return true;
     return false;
 }

@@ -100,7 +100,11 @@ bool all_keys_lacks_script(const struct replica *replica, const struct request *
 
 bool all_keys_next_script(struct bytes *rest, struct bytes *name) {
     for (struct command_record record; command_record_take(rest, &record);) {
-        if (!names_script(record.id) || record.count == 0) continue;
+        struct bytes inner = record_unwrap_once(&record);
+        bool has_sha = names_script(record.id) ||
+                       bytes_equal_ignoring_case(inner, BYTES("evalsha")) ||
+                       bytes_equal_ignoring_case(inner, BYTES("evalsha_ro"));
+        if (!has_sha || record.count == 0) continue;
         *name = bytes_of(record.bytes, load_u32(record.sizes));
         return true;
     }

@@ -17,6 +17,7 @@
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/session/speculation.h"
 #include "storages/core/acl/users.h"
+#include "storages/core/command/once_syntax.h"
 #include "storages/core/structures/settings.h"
 #include "storages/generic/populate.h"
 
@@ -134,6 +135,8 @@ struct request session_parsed_request(const struct session *session,
         command_resolve(session->names, parser->args, parser->count, &nowhere);
     if (command != NULL && UNLIKELY(command->place == COMMAND_LOCAL))
         command = populate_resolve(command, parser->args, parser->count);
+    else if (command != NULL && command->id == COMMAND_ID_ONCE)
+        once_restore_name(session->names, parser->args, parser->count);
     return (struct request){
         .command = command,
         .args = parser->args,

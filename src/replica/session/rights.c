@@ -4,6 +4,7 @@
 #include "base/table.h"
 #include "src/replica/session/provisional_login.h"
 #include "storages/core/acl/user_kills.h"
+#include "storages/core/command/once_syntax.h"
 #include "storages/core/keyspace/compatibility.h"
 
 /* --- texts --------------------------------------------------------------------------------------
@@ -23,7 +24,8 @@ static const char *const group_reasons[] = {
 };
 
 static void reply_refusal(struct replica *replica, uint32_t user, const struct request *request,
-                          enum acl_verdict verdict, struct reply *reply) {
+                          const struct command *denied, enum acl_verdict verdict,
+                          struct reply *reply) {
     if (request->in_group)
         reply_error_format(reply,
                            "NOPERM ACLs rules changed between the moment the transaction was "
@@ -31,7 +33,7 @@ static void reply_refusal(struct replica *replica, uint32_t user, const struct r
                            "the following reason: %s",
                            group_reasons[verdict]);
     else
-        reply_error(reply, refusal_text(replica, user, request->command, verdict));
+        reply_error(reply, refusal_text(replica, user, denied, verdict));
 }
 
 /* --- judging ------------------------------------------------------------------------------------
@@ -39,7 +41,8 @@ static void reply_refusal(struct replica *replica, uint32_t user, const struct r
 
 struct finding {
     enum acl_verdict verdict;
-    uint32_t at; /* the argument that it was for */
+    uint32_t at;                   /* the argument that it was for */
+    const struct command *command; /* that was denied; it may be inside a ONCE */
 };
 
 static struct finding judge(const struct replica *replica, uint32_t user,
@@ -52,6 +55,9 @@ static struct finding judge(const struct replica *replica, uint32_t user,
     if (user != RECORD_OF_NOBODY)
         finding.verdict =
             storages_judge(replica->storages, replica->config.registry, user, &judged, &finding.at);
+    if (finding.verdict != VERDICT_ALLOWED)
+        finding.command =
+            command_of_argument(request->command, request->args, request->count, finding.at);
     return finding;
 }
 
@@ -63,7 +69,7 @@ static void tell(const struct replica *replica, struct session *session,
     struct replica_forbidden forbidden = {
         .verdict = finding.verdict,
         .context = context,
-        .object = is_command ? bytes_of_text(request->command->name) : request->args[finding.at]};
+        .object = is_command ? bytes_of_text(finding.command->name) : request->args[finding.at]};
     if (session != NULL && replica->config.forbidden != NULL)
         replica->config.forbidden(session, &forbidden);
 }
@@ -76,7 +82,7 @@ bool replica_refuses(struct replica *replica, uint32_t user, struct session *ses
     const struct replica_observer *observer = replica->config.observer;
     if (session != NULL && !request->in_group && observer != NULL)
         observer->refused(session, request->command);
-    reply_refusal(replica, user, request, finding.verdict, reply);
+    reply_refusal(replica, user, request, finding.command, finding.verdict, reply);
     return true;
 }
 
@@ -148,7 +154,7 @@ struct verdict check_against_users(struct replica *replica, struct session *sess
         return verdict_run();
     tell(replica, session, request, finding, session->in_multi ? CONTEXT_MULTI : CONTEXT_TOP_LEVEL);
     return verdict_refuse(REASON_PERMISSION,
-                          refusal_text(replica, session->user, request->command, finding.verdict));
+                          refusal_text(replica, session->user, finding.command, finding.verdict));
 }
 
 /* --- CLIENT KILL USER on any node ----------------------------------------------------------------

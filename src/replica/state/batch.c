@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "src/replica/state/source_entry.h"
 #include "src/replica/state/watches.h"
+#include "storages/core/command/once_syntax.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/storages.h"
 
@@ -222,8 +223,9 @@ static bool has_command(const char *image, const struct command_registry *regist
     return false;
 }
 
+/* ONCE may contain one. */
 static bool is_script(const struct command *command) {
-    return strcmp(command->group, "scripting") == 0;
+    return strcmp(command->group, "scripting") == 0 || command->id == COMMAND_ID_ONCE;
 }
 
 bool batch_has_script(const char *image, const struct command_registry *registry) {

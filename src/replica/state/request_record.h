@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "src/replica/state/replica_internal.h"
+#include "storages/core/command/once_syntax.h"
 
 /* `command` is the record's row. `args` needs room for record->count + 1 elements. The request
  * borrows that array and the record's bytes. */
@@ -29,6 +30,21 @@ static inline bool record_is_out_of_memory(const struct command_record *record,
 static inline bool record_may_span_slots(const struct command_record *record,
                                          const struct command *command) {
     return (record->flags & RECORD_MAY_SPAN_SLOTS) != 0 && (command->flags & COMMAND_SCRIPTED) == 0;
+}
+
+/* Leaves a record of ONCE with only the arguments of its command, and returns that command's name.
+ * Otherwise the name is empty. */
+static inline struct bytes record_unwrap_once(struct command_record *record) {
+    struct bytes name = {0};
+    if (LIKELY(record->id != COMMAND_ID_ONCE)) return name;
+    for (uint32_t at = 1, name_at = 2; at <= name_at && record->count > 0; at++) {
+        name = command_record_first_argument(record);
+        if (at == 2) name_at = once_name_position(name);
+        record->bytes += name.size;
+        record->sizes += sizeof(uint32_t);
+        record->count--;
+    }
+    return name;
 }
 
 /* An argument array for code that may run inside the apply, which holds replica_args(). Only long

@@ -17,6 +17,7 @@
 #include "src/server/os/file_access.h"
 #include "src/server/os/text_file.h"
 #include "storages/core/acl/users.h"
+#include "storages/core/command/once_syntax.h"
 #include "storages/core/structures/settings.h"
 #include "storages/generic/user_commands.h"
 
@@ -230,8 +231,9 @@ static void reply_verdict(struct command_call *call, const struct acl_request *j
     else
         buffer_append_bytes(&text, BYTES("This user"));
     if (verdict == VERDICT_NO_COMMAND)
-        buffer_append_format(&text, " has no permissions to run the '%s' command",
-                             judged->command->name);
+        buffer_append_format(
+            &text, " has no permissions to run the '%s' command",
+            command_of_argument(judged->command, judged->args, judged->count, at)->name);
     else if (verdict == VERDICT_NO_DATABASE)
         buffer_append_format(&text, " has no permissions to access database %.*s",
                              (int)judged->args[at].size, judged->args[at].data);
@@ -265,6 +267,8 @@ static void run_dryrun(struct command_call *call) {
     } else if (!command_arity_fits(judged.command, judged.count)) {
         command_reply_wrong_arity(judged.command, call->reply);
     } else {
+        if (judged.command->id == COMMAND_ID_ONCE)
+            once_restore_name(command_names(call->registry), judged.args, judged.count);
         enum acl_verdict verdict = acl_check(&user, rights_of(call), &judged, &at);
         if (verdict == VERDICT_ALLOWED)
             reply_ok(call->reply);

@@ -11,6 +11,7 @@
 #include "storages/core/cluster/slot_rules.h"
 #include "storages/core/cluster/split_commands.h"
 #include "storages/core/command/exec_condition.h"
+#include "storages/core/command/once_syntax.h"
 #include "storages/generic/settings_commands.h"
 
 /* Beyond this many findings, further scripts are not told apart. The rest is bounded by the numbers
@@ -261,13 +262,24 @@ static struct slot_request request_of(const struct replica_observed *observed) {
 
 /* --- scripts ---------------------------------------------------------------------------------- */
 
+/* The observed script, or the command inside ONCE. */
+static struct once_inner program_of(const struct replica_observed *observed) {
+    struct once_inner inner;
+    if (observed->command->id == COMMAND_ID_ONCE &&
+        once_unwrap(observed->command, observed->args, observed->count, &inner))
+        return inner;
+    return (struct once_inner){observed->command, observed->args, observed->count, 0};
+}
+
 void precheck_script_begins(struct precheck *precheck, const struct replica_observed *observed) {
     struct slot_request request = request_of(observed);
+    struct once_inner program = program_of(observed);
     precheck->script = (struct unit){0};
     int64_t key_count;
     precheck->declared_key.size = 0;
-    if (number_parse_i64(request.args[2], &key_count) && key_count > 0 && request.count > 3)
-        buffer_append_bytes(&precheck->declared_key, bytes_slice(request.args[3], 0, 1024));
+    if ((program.command->flags & COMMAND_SCRIPTED) != 0 && program.count > 3 &&
+        number_parse_i64(program.args[2], &key_count) && key_count > 0)
+        buffer_append_bytes(&precheck->declared_key, bytes_slice(program.args[3], 0, 1024));
     add_database(&precheck->script, request.db, NULL);
     if (request.db == 0) add_keys(precheck, &precheck->script, &request, PRECHECK_CROSSSLOT);
 }
@@ -293,9 +305,11 @@ static void end_script(struct precheck *precheck, const struct replica_observed 
         return;
     struct precheck_text *name = &script->finding.script;
     char sha[SHA1_TEXT_SIZE];
-    copy_text(name, observed->args[1]);
-    if (is_named(command, "eval") || is_named(command, "eval_ro")) {
-        sha1_text(observed->args[1], sha);
+    struct once_inner program = program_of(observed);
+    if ((program.command->flags & COMMAND_SCRIPTED) != 0 && program.command->id != COMMAND_ID_ONCE)
+        copy_text(name, program.args[1]);
+    if (is_named(program.command, "eval") || is_named(program.command, "eval_ro")) {
+        sha1_text(program.args[1], sha);
         copy_text(name, bytes_of(sha, 2 * (size_t)SHA1_SIZE));
     }
     count_unit(precheck, script, command);

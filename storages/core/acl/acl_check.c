@@ -9,6 +9,7 @@
 #include "storages/core/command/command_docs.h"
 #include "storages/core/command/exec_condition.h"
 #include "storages/core/command/levels.h"
+#include "storages/core/command/once_syntax.h"
 #include "storages/core/structures/database_set.h"
 
 /* --- databases ------------------------------------------------------------------------------- */
@@ -299,8 +300,8 @@ static enum acl_verdict selector_judge(const struct selector *selector, const st
     return VERDICT_ALLOWED;
 }
 
-enum acl_verdict acl_check(const struct user *user, const struct rights *rights,
-                           const struct acl_request *judged, uint32_t *at) {
+static enum acl_verdict check_selectors(const struct user *user, const struct rights *rights,
+                                        const struct acl_request *judged, uint32_t *at) {
     enum acl_verdict told = VERDICT_NO_DATABASE;
     uint32_t told_at = 0;
     for (uint32_t i = 0; i < user->selector_count; i++) {
@@ -313,6 +314,23 @@ enum acl_verdict acl_check(const struct user *user, const struct rights *rights,
     }
     if (at != NULL) *at = told_at;
     return told;
+}
+
+/* ONCE needs its own permission and its token, and then all that its command needs. */
+enum acl_verdict acl_check(const struct user *user, const struct rights *rights,
+                           const struct acl_request *judged, uint32_t *at) {
+    enum acl_verdict verdict = check_selectors(user, rights, judged, at);
+    struct once_inner inner;
+    if (judged->command->id != COMMAND_ID_ONCE || verdict != VERDICT_ALLOWED ||
+        !once_unwrap(judged->command, judged->args, judged->count, &inner))
+        return verdict;
+    struct acl_request request = *judged;
+    request.command = inner.command;
+    request.args = inner.args;
+    request.count = inner.count;
+    verdict = check_selectors(user, rights, &request, at);
+    if (verdict != VERDICT_ALLOWED && at != NULL) *at += inner.at;
+    return verdict;
 }
 
 static bool allows_indirect(const struct selector *selector, struct acl_indirect keys) {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "storages/core/command/exec_condition.h"
+#include "storages/core/command/once_syntax.h"
 #include "storages/core/slots/key_slot.h"
 
 static const char not_served[] = "CLUSTERDOWN Hash slot not served";
@@ -47,15 +48,16 @@ static bool add_conditions(struct slot_scope *scope, const struct slot_request *
     return true;
 }
 
-static bool has_movable_keys(const struct command_keys *keys) {
+static bool has_movable_keys(const struct command *command) {
+    const struct command_keys *keys = &command->keys;
     return keys->numkeys_at != 0 || keys->behind != NULL || keys->list_behind != NULL ||
-           keys->all_behind != NULL;
+           keys->all_behind != NULL || command->id == COMMAND_ID_ONCE;
 }
 
 static bool add_command(struct slot_scope *scope, const struct slot_request *request) {
     if (request->command->takes_conditions) return add_conditions(scope, request);
-    return has_movable_keys(&request->command->keys) ? add_movable(scope, request)
-                                                     : add_range(scope, request);
+    return has_movable_keys(request->command) ? add_movable(scope, request)
+                                              : add_range(scope, request);
 }
 
 /* --- the rules -------------------------------------------------------------------------------- */
@@ -125,8 +127,8 @@ enum slot_verdict slot_rules_check(const struct storages_settings *settings,
         scope->uses_database_0 = true;
     }
     /* Without a scope this group owns every slot, so a single key need not be hashed. */
-    bool has_one_key = command->keys.first == command->keys.last &&
-                       !has_movable_keys(&command->keys) && !command->takes_conditions;
+    bool has_one_key = command->keys.first == command->keys.last && !has_movable_keys(command) &&
+                       !command->takes_conditions;
     if (LIKELY(has_one_key && scope == NULL)) return SLOT_ALLOWED;
     return check_keys(settings, request, scope);
 }

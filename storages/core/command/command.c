@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/core/command/once_syntax.h"
 
 /* Of a row; and what an operator may call a command. */
 enum { NAME_MAX_SIZE = 64, CALLED_MAX_SIZE = 128 };
@@ -33,6 +34,7 @@ struct command_registry {
     uint16_t ids[COMMAND_IDS];        /* row number + 1, or 0 */
     struct command_registry *renamed; /* the same rows, as clients find them; NULL: as here */
     const struct record_kernels *kernels;
+    struct command once; /* a copy of that row, whose address leads once_unwrap() here */
 };
 
 struct command_registry *command_registry_create(void) {
@@ -153,8 +155,11 @@ static void add_row(struct command_registry *registry, const struct command *com
 }
 
 void command_registry_add(struct command_registry *registry, const struct command_family *family) {
-    for (uint32_t i = 0; i < family->count; i++)
-        add_row(registry, &family->commands[i]);
+    for (uint32_t i = 0; i < family->count; i++) {
+        const struct command *command = &family->commands[i];
+        if (command->id == COMMAND_ID_ONCE) registry->once = *command;
+        add_row(registry, command->id == COMMAND_ID_ONCE ? &registry->once : command);
+    }
 }
 
 const struct command *command_find(const struct command_registry *registry, struct bytes name) {
@@ -359,9 +364,9 @@ void command_reply_wrong_arity(const struct command *command, struct reply *repl
                        is_upper ? upper : command->name);
 }
 
-const struct command *command_resolve(const struct command_registry *registry,
-                                      const struct bytes *args, uint32_t count,
-                                      struct reply *reply) {
+static inline const struct command *resolve_row(const struct command_registry *registry,
+                                                const struct bytes *args, uint32_t count,
+                                                struct reply *reply) {
     const struct command *command = command_lookup(registry, args, count);
     if (command == NULL) {
         const struct command *container = command_find(registry, args[0]);
@@ -374,6 +379,115 @@ const struct command *command_resolve(const struct command_registry *registry,
     if (LIKELY(command_arity_fits(command, count))) return command;
     command_reply_wrong_arity(command, reply);
     return NULL;
+}
+
+const struct command *command_resolve(const struct command_registry *registry,
+                                      const struct bytes *args, uint32_t count,
+                                      struct reply *reply) {
+    const struct command *command = resolve_row(registry, args, count, reply);
+    struct once_inner inner;
+    if (command != NULL && command->id == COMMAND_ID_ONCE &&
+        !once_parse(registry, args, count, &inner, reply))
+        return NULL;
+    return command;
+}
+
+/* --- ONCE ----------------------------------------------------------------------------------- */
+
+static bool find_inner(const struct command_registry *names, const struct bytes *args,
+                       uint32_t count, struct once_inner *inner) {
+    uint32_t at = count > 2 ? once_name_position(args[2]) : count;
+    if (at >= count) return false;
+    *inner = (struct once_inner){command_lookup(names, args + at, count - at), args + at,
+                                 count - at, at};
+    return inner->command != NULL && inner->command->id != COMMAND_ID_ONCE &&
+           command_arity_fits(inner->command, inner->count);
+}
+
+bool once_unwrap(const struct command *once, const struct bytes *args, uint32_t count,
+                 struct once_inner *inner) {
+    const char *registry = (const char *)once - offsetof(struct command_registry, once);
+    return find_inner((const void *)registry, args, count, inner);
+}
+
+const struct command *command_of_argument(const struct command *command, const struct bytes *args,
+                                          uint32_t count, uint32_t at) {
+    struct once_inner inner;
+    bool is_inner =
+        command->id == COMMAND_ID_ONCE && at > 1 && once_unwrap(command, args, count, &inner);
+    return is_inner ? inner.command : command;
+}
+
+bool command_has_block_option(const struct command *command, const struct bytes *args,
+                              uint32_t count) {
+    if (command->waits_with == NULL) return false;
+    for (uint32_t i = strcmp(command->name, "xreadgroup") == 0 ? 4 : 1; i < count; i++) {
+        if (bytes_equal_ignoring_case(args[i], BYTES("streams"))) return false;
+        if (bytes_equal_ignoring_case(args[i], BYTES("block"))) return true;
+    }
+    return false;
+}
+
+/* Scripts, and those commands of scripts whose reply is the same on every node. */
+static bool has_storable_reply(const struct command *command) {
+    if ((command->flags & COMMAND_SCRIPTED) != 0) return command->id != COMMAND_ID_ONCE;
+    return (command->place == COMMAND_LOG || command->place == COMMAND_READ) &&
+           (command->flags & (COMMAND_NOSCRIPT | COMMAND_READS_INDEX)) == 0 &&
+           !command->is_of_node && command->changes_catalog == NULL;
+}
+
+bool once_parse(const struct command_registry *names, const struct bytes *args, uint32_t count,
+                struct once_inner *inner, struct reply *reply) {
+    uint32_t at = once_name_position(args[2]);
+    if (at >= count) {
+        reply_error(reply, REPLY_SYNTAX_ERROR);
+        return false;
+    }
+    int64_t seconds = 1;
+    if (at > 2 && (!number_parse_i64(args[3], &seconds) || seconds < 1 || seconds > INT32_MAX)) {
+        reply_error(reply, "ERR invalid expire time in 'once' command");
+        return false;
+    }
+    const struct command *command = resolve_row(names, args + at, count - at, reply);
+    if (command == NULL) return false;
+    *inner = (struct once_inner){command, args + at, count - at, at};
+    bool blocks = command->waits_with == NULL
+                      ? (command->flags & COMMAND_BLOCKING) != 0
+                      : command_has_block_option(command, inner->args, inner->count);
+    if (blocks)
+        reply_error_format(reply,
+                           "ERR ONCE cannot wait in '%s': use the form of the command that does "
+                           "not block",
+                           command->name);
+    else if (!has_storable_reply(command))
+        reply_error_format(reply,
+                           "ERR ONCE cannot run '%s': it takes scripts and commands on keys or "
+                           "channels, except search queries",
+                           command->name);
+    return !blocks && has_storable_reply(command);
+}
+
+void once_restore_name(const struct command_registry *names, const struct bytes *args,
+                       uint32_t count) {
+    struct once_inner inner;
+    if (!find_inner(names, args, count, &inner)) return;
+    const char *name = inner.command->name;
+    struct bytes original = bytes_of(name, strcspn(name, "|"));
+    if (!bytes_equal_ignoring_case(original, inner.args[0]))
+        *(struct bytes *)(uintptr_t)inner.args = original;
+}
+
+/* The token, and the keys of the command if it has any. */
+static void add_once_keys(const struct command *once, const struct bytes *args, uint32_t count,
+                          struct buffer *positions) {
+    struct once_inner inner;
+    if (count > 1) buffer_append_u32(positions, 1);
+    size_t first = positions->size;
+    if (!once_unwrap(once, args, count, &inner)) return;
+    if (!command_key_positions(inner.command, inner.args, inner.count, positions))
+        positions->size = first;
+    for (size_t at = first; at < positions->size; at += sizeof(uint32_t))
+        store_u32(positions->data + at, load_u32(positions->data + at) + inner.at);
 }
 
 /* --- keys ----------------------------------------------------------------------------------- */
@@ -429,6 +543,10 @@ static uint32_t find_all(const struct command_keys *keys, const struct bytes *ar
 
 bool command_key_positions(const struct command *command, const struct bytes *args, uint32_t count,
                            struct buffer *positions) {
+    if (command->id == COMMAND_ID_ONCE) {
+        add_once_keys(command, args, count, positions);
+        return true;
+    }
     struct command_keys keys = command->keys;
     int64_t last = keys.last < 0 ? (int64_t)count + keys.last : keys.last;
     uint32_t all = keys.all_behind == NULL ? count : find_all(&keys, args, count);

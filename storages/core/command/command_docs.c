@@ -19,6 +19,7 @@
 #include "base/number.h"
 #include "storages/core/command/comparison.h"
 #include "storages/core/command/module_table.h"
+#include "storages/core/command/once_syntax.h"
 
 /* --- names ------------------------------------------------------------------------------------ */
 
@@ -747,6 +748,9 @@ struct bytes command_varying_flags(const struct command *command, const struct b
 /* The flags of the key at this position. */
 static struct bytes flags_of_key(const struct command *command, uint32_t position,
                                  const struct bytes *args, uint32_t count) {
+    struct once_inner inner;
+    if (command->id == COMMAND_ID_ONCE && position > 1 && once_unwrap(command, args, count, &inner))
+        return flags_of_key(inner.command, position - inner.at, inner.args, inner.count);
     if (has_word(command->key_flags, "VARIABLE_FLAGS"))
         return command_varying_flags(command, args, count);
     const char *flags = command->key_flags;
@@ -775,6 +779,8 @@ static void reply_keys(struct command_call *call, bool with_flags) {
     const struct bytes *args = call->args + 2;
     uint32_t count = call->count - 2;
     const struct command *command = command_lookup(command_names(call->registry), args, count);
+    if (command != NULL && command->id == COMMAND_ID_ONCE)
+        once_restore_name(command_names(call->registry), args, count);
     const char *error = NULL;
     struct buffer positions = {0};
     if (command == NULL || !is_visible(call, command))

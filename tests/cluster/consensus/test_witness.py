@@ -301,6 +301,8 @@ def test_every_command():
         for name, words in registry(first):
             if name == "shutdown":  # a syntax error
                 words.append("x")
+            if name == "once":
+                words[-1:] = ["INCR", "x"]
             for is_queued in (False, True):
                 with Connection(witness) as client:
                     if is_queued:

@@ -13,7 +13,7 @@ from harness.examples import check_step, parse_session, run_in_terminal
 @pytest.mark.smoke
 @pytest.mark.no_sanitizers
 @pytest.mark.cluster(nodes=1)
-@pytest.mark.parametrize("page", ["modules.md", "newer-commands.md"])
+@pytest.mark.parametrize("page", ["modules.md", "newer-commands.md", "once.md"])
 def test_examples(cluster, page):
     (node,) = cluster
 

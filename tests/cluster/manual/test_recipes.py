@@ -62,9 +62,8 @@ class Client:
 
 @pytest.fixture
 def client(cluster, directory):
-    for name, section in (("acquire.lua", LOCK), ("once.lua", RESEND)):
-        (script,) = section.blocks("lua")
-        (directory / name).write_text(script, encoding="utf-8")
+    (script,) = LOCK.blocks("lua")
+    (directory / "acquire.lua").write_text(script, encoding="utf-8")
     return Client(cluster, directory)
 
 
@@ -125,9 +124,8 @@ def test_counter(client):
 def test_resend(client):
     """Also kills the leader with requests in flight, and resends all of them."""
     before, after = RESEND.sessions()
-    (script,) = RESEND.blocks("lua")
     count, limit = 100, 60
-    seats = [("EVAL", script, 2, f"request:{i}", "seats", "INCREX", "UBOUND", limit) for i in range(count)]
+    seats = [("ONCE", f"request:{i}", "INCREX", "seats", "UBOUND", limit) for i in range(count)]
     jobs = [("XADD", "jobs", "IDMP", "shop-2", i, "*", "order", i) for i in range(count)]
     requests = [request for pair in zip(seats, jobs) for request in pair]
     client.run(before)

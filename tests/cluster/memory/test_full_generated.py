@@ -53,7 +53,7 @@ json.numincrby json $.n 1; json.nummultby json $.n 1; json.numpowby json $.n 1
 ft.create i#{v} prefix 1 none schema f text; ft.alter index schema add f# tag; ft.aliasadd a#{v} index
 ft.aliasupdate a#{v} index; ft.synupdate index g t#{v}; function load {library}
 script load {script}; eval {write} 0 # | eval {expire} 0 #; acl setuser u#{v} on; subscribe c#{v}
-raft populate 100 k# 999
+raft populate 100 k# 999; once t#{v} get s1 | once t# expire s1 #000
 """
 REMOVALS = """
 del s#; unlink s#; getdel s#; delex s#; delifeq s# 1; persist s#; hdel fields #; hgetdel fields fields 1 #

@@ -146,7 +146,7 @@ static void run_help(struct command_call *call) {
 
 #define AGENT_ROW                                                                                  \
     .scope = SCOPE_NODE, .place = COMMAND_SESSION, .categories = "connection", .group = "server",  \
-    .since = "7.0.0", .complexity = "O(1)"
+    .since = "7.0.0", .complexity = "O(1)", .level = LEVEL_OF_LEDGERS
 
 /* COMMAND_LOGS_IN makes them wait for a read index. */
 #define AGENT_FLAGS                                                                                \
@@ -159,6 +159,7 @@ static const struct command agent_commands[] = {
      .run = command_run_container,
      .arity = -2,
      .place = COMMAND_SESSION,
+     .level = LEVEL_OF_LEDGERS,
      .group = "server",
      .since = "7.0.0",
      .complexity = "That of the subcommand",

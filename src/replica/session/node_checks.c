@@ -91,6 +91,9 @@ struct verdict check_followed_source(struct replica *replica, struct session *se
 
 struct verdict check_newer_request(struct replica *replica, const struct session *session,
                                    const struct request *request) {
+    /* These have errors of their own, which an agent understands. */
+    if (request->command->id == ID_AGENT_PING || request->command->id == ID_AGENT_RESUME)
+        return verdict_run();
     if (replica->state == REPLICA_RUNNING) {
         /* The other members never see it: see note_local_commands() in command_rights.c. */
         const struct rights *rights = storages_rights(replica->storages, replica->config.registry);

@@ -26,6 +26,7 @@
 
 #include "raft/types/entry.h"
 #include "storages/core/command/command.h"
+#include "storages/core/ledgers/round_position.h"
 
 enum { COMMAND_RECORD_SIZE = 24 };
 
@@ -119,14 +120,6 @@ enum { BATCH_FOLLOWS = 1 << 16 };
 /* The user of a record that no client sent: neither memory nor rights refuse it. */
 static const uint32_t RECORD_OF_NOBODY = UINT32_MAX;
 
-/* The place of a command or transaction in an agent's round (docs/internals/agent.md). */
-struct round_position {
-    uint64_t round;      /* 0: the record has no position */
-    uint32_t start, end; /* in bytes */
-    /* EXEC: it also covers so many +QUEUED, and the +OK of its MULTI. */
-    uint32_t queued;
-    bool has_multi;
-};
 enum { ROUND_POSITION_SIZE = 21 };
 
 /* The first argument of a ledger's record. */

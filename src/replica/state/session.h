@@ -13,15 +13,16 @@
 #include "base/buffer.h"
 #include "resp/reply.h"
 #include "resp/request.h"
-#include "src/replica/state/batch.h"
 #include "src/replica/state/reply_queue.h"
 #include "src/replica/state/verdict.h"
 #include "storages/core/acl/user_kills.h"
+#include "storages/core/ledgers/round_position.h"
 #include "storages/core/subscribers/emitter.h"
 
 struct agent_link;
 struct replica;
 struct watch;
+struct batch;
 struct chunk;
 struct gateway_client;
 struct shard_member;
@@ -177,7 +178,7 @@ struct session {
     uint64_t opened_us, last_active_us, input_bytes, output_bytes;
     size_t input_peak; /* the largest size that the query buffer has had */
 
-    /* Written by: clients.c, session/, ../server/ */
+    /* Written by: clients.c, session/, agent/, ../server/ */
     uint8_t db;
     bool authenticated;
     bool is_tolerated;    /* it never logged in, and stays only while "default" needs no password */
@@ -207,7 +208,7 @@ struct session {
     /* Written by: ../server/commands/user_kill.c */
     uint64_t kill_caller; /* user_kill.caller of its own kills; 0: it has issued none */
 
-    /* Written by: session/, clients.c */
+    /* Written by: session/, agent/requests.c, clients.c */
     struct request_parser parser;
     struct buffer input;   /* the query buffer */
     size_t input_consumed; /* bytes of it that are parsed */
@@ -249,7 +250,7 @@ struct session {
     struct session *dirty_next;
 
     /* MULTI. */
-    /* Written by: session/, apply/transaction.c */
+    /* Written by: session/, agent/state.c, apply/transaction.c */
     bool in_multi, multi_failed;
     bool multi_selects;         /* a SELECT is queued: later commands will run in multi_db */
     bool multi_runs_alone;      /* a queued command does (command_runs_alone()), and so will EXEC */
@@ -263,7 +264,7 @@ struct session {
     size_t own_consumed;
     struct multi_logins multi_logins;
 
-    /* Written by: session/, gateway/, state/watches.c */
+    /* Written by: session/, agent/, gateway/, state/watches.c */
     struct watch *watches; /* watches.h; NULL: none */
     bool watch_is_hit;     /* one of the keys was touched, or nobody can tell */
     uint32_t
@@ -272,7 +273,7 @@ struct session {
     bool follows;     /* parked, or about to be, as a follower (waiters.h) */
     struct session_memory memory;
 
-    /* Written by: session/, gateway/caches.c, apply/transaction.c,
+    /* Written by: session/, agent/state.c, gateway/caches.c, apply/transaction.c,
      * ../server/commands/tracking_commands.c */
     uint8_t tracking;      /* bits of enum tracking_flag; 0: off */
     bool may_cache_denied; /* BCAST: its key permissions have changed since its cache was empty */
@@ -282,7 +283,7 @@ struct session {
     /* Written by: session/, consensus/forward.c */
     bool subscribed_sealed; /* it may subscribe or hold a ledger in the log, which needs its end */
 
-    /* Written by: ledger/, apply/ledgers.c, session/lifetime.c, clients.c */
+    /* Written by: ledger/, agent/rounds.c, apply/ledgers.c, session/lifetime.c, clients.c */
     struct session_ledger ledger;
 
     /* Written by: state/task.c, shards/catalog_wait.c, clients.c */

@@ -1,6 +1,7 @@
 """The output of hamok-init, unedited, on machines with the package: the test runs the commands that it prints.
 
 cluster/access/test_init.py has the cases that need no server."""
+import dataclasses
 import os
 import re
 import shutil
@@ -10,6 +11,7 @@ import pytest
 
 from harness import packages
 from harness.checks import check, expect
+from harness.examples import Section
 from harness.waits import await_fact
 from package.machines import CONF
 from package.setups import Operator, mount_npm
@@ -48,9 +50,25 @@ def expect_checklist(operator, name):
     expect([listens("127.0.0.1"), listens(operator.machines[name].address)], [True, False], "the status page")
 
 
+def expect_agent(operator):
+    """Follows the manual on d, which has no node. Then the agent's node is killed."""
+    site, machine = operator.site, operator.machines["d"]
+    url = re.search(r"redis://\S+@127\S+", operator.shell("cat hamok-setup/steps.txt"))[0]
+    steps = [dataclasses.replace(step, command=step.command.replace("redis://app:PASSWORD@127.0.0.1:6379/0", url))
+             for step in Section("docs/start/agent.md", "Run it with systemd").steps()]
+    site.run(steps)
+    status = machine.status()
+    check(status["Seccomp"] == "2" and int(status["CapBnd"], 16) == 0, f"the restrictions are in force: {status}")
+    check(f"hamok-agent:x:{status['Uid'].split()[0]}:" in machine.system.read("etc/passwd"), "it has its own user")
+    check(machine.ask("GET", "visits").startswith("NOAUTH"), "a client needs its own password")
+    site.kill(re.findall(r"Using node (\w)\.example", machine.log())[-1])
+    expect(machine.ask("--no-auth-warning", "-u", url, "INCR", "visits"), "2", "a write without that node")
+    expect(machine.stop(), 0, "the agent stops when systemd asks")
+
+
 @pytest.mark.full
 def test_three_machines(prepared):
-    operator = Operator(prepared, "abc")
+    operator = Operator(prepared, "abcd")
     operator.create("a.example b.example c.example", 3)
     operator.expect_python("redis-py")
     expect_bullmq(operator)
@@ -72,6 +90,7 @@ def test_three_machines(prepared):
     renewed = operator.shell("cat hamok-setup/b.example/node.crt")
     await_fact(lambda: operator.shell(served) == renewed, "the node loads the renewed certificate")
     expect(operator.ask("b.example", "GET number"), "21", "a read with the renewed certificate")
+    expect_agent(operator)
 
 
 @pytest.mark.long

@@ -10,11 +10,12 @@ import textwrap
 import pytest
 
 from harness import build, nodes, packages, scope
+from harness.agent import url_of
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.examples import Section, check_step, run_in_terminal
 from harness.process import die_with_parent
-from harness.waits import PATIENCE_SECONDS, wait_until
+from harness.waits import PATIENCE_SECONDS, await_fact, wait_until
 
 pytestmark = pytest.mark.no_sanitizers
 
@@ -152,6 +153,38 @@ def test_three_instances(site):
         instances[node].stdin.close()
         expect(instances[node].wait(PATIENCE_SECONDS), 0, "hamok_stop()")
     site.expect_no_leftovers()
+
+
+# --- agents ------------------------------------------------------------------------------------------
+
+
+def test_agent(site, cluster):
+    """One application ends normally, and the other is killed. Neither prints the agent's log."""
+    start = (f"agent = start_agent('--url', {url_of(cluster)!r})\n"
+             "assert agent and wait_ready(agent, 0) == 0, error.value\n")
+    expect(site.run(start + "say(ask(agent, 'SET key value'), stop(agent))"), "OK 0", "a write and the stop")
+    host = site.host(start + "say(socket_of(agent)); await_kill()")
+    path = pathlib.Path(read_line(host))
+    with Connection(str(path)) as client:
+        expect([client.ask("GET key"), client.ask("INCR n")], ["value", 1], "a second instance")
+        cluster.leader().kill()
+        expect([client.ask("INCR n"), client.info("raft_num_nodes")], [2, "3"], "the connection without the leader")
+        kill(host)
+        check(client.ends(), "the agent ends with its application")
+    await_fact(lambda: not path.parent.exists(), "the agent removes its directory")
+
+
+def test_agent_does_not_start(site):
+    url = f"redis://127.0.0.1:{nodes.free_port([])}"
+    said = site.run(f"""
+        for arguments in (["--listen", "7000"], ["--listen=7000"], ["--exit-with-stdin"], ["--no-such-option"]):
+            say(bool(start_agent("--url", "{url}", *arguments)), error.value.decode().splitlines()[0])
+        os.environ["HAMOK_PROGRAM"] = "/missing"
+        say(bool(start_agent("--url", "{url}")), error.value.decode())""")
+    for line, words in zip(said.splitlines(), ["sets --listen itself", "sets --listen=7000 itself",
+                                               "sets --exit-with-stdin itself", "--no-such-option",
+                                               "set HAMOK_PROGRAM to its path"], strict=True):
+        check(line.startswith("False ") and words in line, line)
 
 
 # --- the application is killed -----------------------------------------------------------------------

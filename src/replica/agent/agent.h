@@ -21,6 +21,8 @@ void agent_destroy_link(struct session *session);
  * `command` is NULL if it has returned to the login of a new connection. */
 void agent_note_login(struct session *session, const struct command *command, struct bytes user,
                       struct bytes password);
+/* Whether the last command of an ordinary connection was AGENT PING. */
+bool agent_is_probe(const struct session *session);
 /* How often the agent had moved when it opened this link. */
 uint64_t agent_moves(const struct session *session);
 

@@ -96,6 +96,11 @@ static void run_ping(struct command_call *call) {
     buffer_clear(&text);
 }
 
+bool agent_is_probe(const struct session *session) {
+    return session->agent == NULL && session->last_command != NULL &&
+           session->last_command->id == ID_AGENT_PING;
+}
+
 static const char *connection_refusal(const struct session *session) {
     /* Every client of the agent would be the operator. */
     if (session->user == USER_OPERATOR) return "NOAGENT the admin socket does not serve agents";

@@ -171,15 +171,21 @@ static void take_commands(struct replica *replica, struct session *session) {
 
 void agent_take_in(struct replica *replica, struct session *session) {
     struct agent_link *link = session->agent;
-    session_mark_dirty(replica, session); /* for agent_tend() */
     if (link->phase == LINK_NEW || link->phase == LINK_IDLE) {
         if (session_parse(replica, session, SIZE_MAX) != REQUEST_DONE) return;
         if (link->phase == LINK_IDLE && unframed_output(session).size > 0)
             frame_output(replica, session, 0);
         if (!take_request(replica, session))
             fail_protocol(replica, session, "expected AGENT ROUND with a higher number, or END");
+        session_mark_dirty(replica, session);
     }
+    uint32_t left = link->request.left;
+    enum verdict_reason reason = session->wait.reason;
     if (session->ending == SESSION_STAYS) take_commands(replica, session);
+    /* For agent_tend(). A waiting command is tried in every iteration, which must not keep the
+     * event loop busy. */
+    if (link->request.left != left || session->wait.reason != reason)
+        session_mark_dirty(replica, session);
 }
 
 /* --- its answer ------------------------------------------------------------------------------- */
@@ -233,6 +239,7 @@ void agent_tend(struct replica *replica, struct session *session) {
     if (!ends && (is_resumed ||
                   (request->left > 0 && !request->is_cut && has_enough_replies(replica, session))))
         session_take_in(replica, session);
+    if (session->ending == SESSION_ENDS_NOW) return;
     if (session->queue.count > 0 || (request->left > 0 && session->ending == SESSION_STAYS)) {
         if (link->phase == LINK_ROUND) send_while_waiting(replica, session);
         return;

@@ -74,11 +74,15 @@ static bool write_follows(struct session *session, uint32_t offset) {
     return false;
 }
 
+static bool holds_ledger(const struct session *session) {
+    return session->ledger.id != 0 && session->ledger.user == session->user;
+}
+
 /* A read goes through the log if it would otherwise end the round at the next write. */
 static bool logs_read(struct replica *replica, struct session *session,
                       const struct request *request, uint32_t end) {
     struct link_request *round = &session->agent->request;
-    if (round->left == 0 || round->has_unlogged || session->ledger.id == 0 || session->in_multi ||
+    if (round->left == 0 || round->has_unlogged || !holds_ledger(session) || session->in_multi ||
         !is_plain_read(request->command) || !write_follows(session, end))
         return false;
     size_t bytes = storages_string_size(replica->storages, request->db, request->args[1]);
@@ -93,7 +97,8 @@ static bool logs_read(struct replica *replica, struct session *session,
 static bool runs_alone(const struct session *session, const struct request *request) {
     const struct command *command = request->command;
     return !session->in_multi &&
-           (may_block(request) || (command_is_node_local(command) && command->waits) ||
+           (may_block(request) ||
+            (command_is_node_local(command) && command->waits && !command->pipelines) ||
             has_substitute(command));
 }
 
@@ -206,7 +211,7 @@ void round_end(struct replica *replica, struct session *session) {
         round->consumed < round->size && (link->follows_refused_read || has_refused_read(session));
     link->write_refusal = NULL;
     if (round->awaits == AWAITS_OPEN) finish_opening(replica, session);
-    if (session->ledger.user != session->user) session->ledger.id = 0;
+    if (!holds_ledger(session)) session->ledger.id = 0;
     if (round->ends_client) round->flags |= AGENT_CLOSE;
 }
 
@@ -294,7 +299,7 @@ static bool take_admitted(struct replica *replica, struct session *session, stru
     if (writes && link->write_refusal != NULL)
         return take_unlogged(replica, session, request,
                              verdict_refuse(REASON_NOT_ALLOWED, link->write_refusal));
-    if (writes && session->ledger.id == 0) {
+    if (writes && !holds_ledger(session)) {
         open_ledger(replica, session);
         return cut(round);
     }

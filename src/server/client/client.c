@@ -57,6 +57,7 @@ struct client_list {
     uint64_t read_us;           /* the beginning of the last turn that has read from clients */
     uint64_t suspect_until_us;  /* until then, input may date from a gap between two turns */
     uint64_t poll;              /* replica_wanted_poll() that is under way, or 0 */
+    uint64_t probe_count;       /* clients with `is_probe` */
     bool has_peeked;            /* at a TLS stream, whose input no poll will report */
     struct client_tally tally;
     uint32_t thread_clients[IO_THREADS_MAX]; /* by client_thread() */
@@ -211,6 +212,7 @@ static void close_now(struct client *client) {
     hangups_forget(&server->client_list->hangups, &client->hangup);
     if (client->paused) remove_from_paused(client);
     if (client->unauthenticated) server->unauthenticated_count--;
+    server->client_list->probe_count -= client->is_probe;
     client_set_monitor(client, false);
     if (server->client_list->cron_cursor == client) server->client_list->cron_cursor = client->next;
     if (client->previous != NULL)
@@ -721,7 +723,8 @@ static void end_input(struct client *client) {
     ev_io_stop(client->server->loop, &client->read_watcher);
     client->input_ended = true;
     replica_client_departs(client->server->replica, client->session, DEPARTURE_INPUT_ENDED);
-    if (is_answered(client) ||
+    /* An agent never waits for an answer then, and may have left in the middle of a round. */
+    if (is_answered(client) || client->session->agent != NULL ||
         (is_about_to_pop(client) && !replica_serves(client->server->replica)))
         client_close_later(client);
 }
@@ -753,6 +756,12 @@ static bool has_stale_input(const struct client *client, uint64_t now_us) {
            hangups_has_stale_input(&client->hangup);
 }
 
+static void note_probe(struct client *client) {
+    bool is_probe = client->unauthenticated && agent_is_probe(client->session);
+    client->server->client_list->probe_count += (uint64_t)is_probe - client->is_probe;
+    client->is_probe = is_probe;
+}
+
 /* Runs the commands in the query buffer. */
 static void run_input(struct client *client) {
     struct server *server = client->server;
@@ -764,6 +773,7 @@ static void run_input(struct client *client) {
     if (was_idle && has_stale_input(client, moment.now_us)) session->is_stale = true;
     bool has_borrowed = was_idle && lend_spare_output(client);
     replica_client_received(server->replica, session, 0, moment);
+    if (UNLIKELY(client->unauthenticated)) note_probe(client);
     hangups_review(&server->client_list->hangups, &client->hangup);
     if (has_borrowed && session->output.size == 0) reclaim_output(client);
     if (session->output.size >= LARGE_OUTPUT_BYTES && session->queue.count == 0)
@@ -1001,12 +1011,19 @@ static bool is_kept_out_by_protected_mode(const struct server *server, bool is_l
            !server_has_password(server);
 }
 
+/* Every agent has a probe here, which has no password. They may take half of maxclients before they
+ * keep other clients from logging in. */
+static uint64_t limited_unauthenticated(const struct server *server) {
+    uint64_t probes = server->client_list->probe_count, most = server->maxclients / 2;
+    return server->unauthenticated_count - (probes < most ? probes : most);
+}
+
 /* NULL, or what a client that may not stay is told. */
 static const char *why_rejected(const struct server *server, bool is_local) {
     bool has_password = server_has_password(server);
     if (server->client_count + server->sentinel_client_count >= server->maxclients)
         return "-ERR max number of clients reached\r\n";
-    if (has_password && server->unauthenticated_count >=
+    if (has_password && limited_unauthenticated(server) >=
                             (uint64_t)CONFIG_NUMBER(&server->config, UNAUTHENTICATED_MAXCLIENTS))
         return "-ERR max number of unauthenticated clients reached\r\n";
     return is_kept_out_by_protected_mode(server, is_local) ? protected_mode_text : NULL;
@@ -1124,6 +1141,7 @@ void client_note_authentication(struct client *client) {
         client->server->unauthenticated_count++;
     else
         client->server->unauthenticated_count--;
+    note_probe(client);
 }
 
 /* --- from time to time ----------------------------------------------------------------------- */

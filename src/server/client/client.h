@@ -39,6 +39,7 @@ struct client {
     enum port_purpose purpose;
     bool is_local, uses_tls;
     bool unauthenticated; /* counted as such */
+    bool is_probe;        /* and it belongs to an agent, which checks this node with it */
     bool write_blocked;   /* the socket takes no more: a watcher or its I/O thread will report */
     bool paused;          /* back-pressure: in the server's paused list */
     bool input_ended;     /* the client has sent all it will: closed when it is answered */

@@ -1,4 +1,5 @@
 """A node's side of an agent's connection: rounds, frames, the replayed state and the refusals."""
+import re
 import socket
 
 import pytest
@@ -285,7 +286,7 @@ def test_deliberate_closes_have_a_frame(three):
         expect((link.frame().flags, link.frame()), (CLOSE, None), ending)
 
 
-@pytest.mark.cluster(nodes=1, arguments=["--client-output-buffer-limit", "normal 1mb 0 0", "--timeout", "1",
+@pytest.mark.cluster(nodes=1, arguments=["--client-output-buffer-limit", "normal 1mb 0 0",
                                          "--client-query-buffer-limit", "2mb"])
 def test_limits_close_the_client(cluster):
     idle, reader, writer = (Link(cluster[0]) for _ in range(3))
@@ -297,6 +298,7 @@ def test_limits_close_the_client(cluster):
     writer.do("MULTI")
     expect(writer.do(("SET", "k", "x" * 1_900_000)), b"+QUEUED\r\n", "a state that is above the output limit")
     assert writer.round(("SET", "k", "x" * 200_000)).flags & CLOSE, "the query buffer limit"
+    cluster[0].do("CONFIG", "SET", "timeout", 1)
     expect(idle.frame().flags, CLOSE, "the timeout")
 
 
@@ -342,7 +344,7 @@ def test_follower_reports_master(three):
 
 
 def test_only_a_logged_in_client_learns_the_data_nodes():
-    with nodes.Cluster(build.SERVER, 3, ["--admin-socket", "yes"], witnesses=1) as (first, second, witness):
+    with nodes.Cluster(build.SERVER, 3, ["--admin-socket", "yes", *nodes.CALM], witnesses=1) as (first, second, witness):
         addresses = sorted(f"127.0.0.1:{node.address[1]}" for node in (first, second))
         wait_until(lambda: sorted(first.do("AGENT", "PING").split()[-1].split(",")) == addresses,
                    "PING names the data nodes", [first])
@@ -380,6 +382,7 @@ def test_agents_and_cluster_mode_exclude_each_other(cluster):
         Link(node)
 
 
+@pytest.mark.cluster(arguments=nodes.CALM)
 def test_node_without_a_majority_closes(cluster):
     node, others = cluster[0], cluster[1:]
     reader, writer, blocked = Link(node), opened(node), opened(node)
@@ -395,3 +398,75 @@ def test_node_without_a_majority_closes(cluster):
     expect((reader.frame(), writer.frame()), (None, None), "the connections")
     node.process.terminate()
     expect(blocked.frame(), None, "the blocked client")
+
+
+@pytest.mark.cluster(nodes=1)
+def test_probes_do_not_lock_out_clients(cluster):
+    node = cluster[0]
+    with Connection(node) as admin:
+        admin.do("CONFIG", "SET", "requirepass", "secret", "unauthenticated-maxclients", 2, "maxclients", 12)
+        probes = []
+        for _ in range(8):
+            probes.append(Connection(node))
+            assert probes[-1].do("AGENT", "PING").startswith("+leader")
+        with pytest.raises(Refused, match="max number of unauthenticated"):
+            Link(node)
+        probes.pop().close()
+        wait_until(lambda: admin.info("unauthenticated_clients") == "7", "a probe has left", cluster)
+        expect(Link(node).do("AUTH secret"), b"+OK\r\n", "a login beside seven probes")
+
+
+def test_link_that_ends_inside_a_round_is_closed(three):
+    link = Link(three[0])
+    identity = client_info(link)["id"]
+    link.write(request("AGENT", "ROUND", 9, 100) + pipeline("PING"))
+    link.connection.close()
+    wait_until(lambda: three[0].do("CLIENT", "LIST", "ID", identity) == "", "the link is closed", three)
+
+
+def test_endless_wait_counts_as_blocked(three):
+    link = Link(three[0])
+    identity = client_info(link)["id"]
+    expect(link.round("PING", "WAIT 9 0").replies, b"+PONG\r\n", "the round before WAIT")
+    link.send("WAIT 9 0", "PING")
+    expect(link.frame().flags, BLOCKED, "WAIT")
+    three[0].do("CLIENT", "UNBLOCK", identity, "ERROR")
+    assert link.trailer().replies.startswith(b"-UNBLOCKED")
+
+
+def test_follower_that_refuses_writes_is_left(three):
+    follower = three.follower()
+    link = opened(follower)
+    follower.do("REPLICAOF", "NO", "ONE")
+    try:
+        assert follower.do("AGENT", "PING").startswith("-CLUSTERDOWN")
+        expect(link.round("INCR n"), None, "the round")
+    finally:
+        expect(follower.do("REPLICAOF", *three.leader().address)[:3], "+OK", "REPLICAOF")
+
+
+@pytest.mark.cluster(nodes=1, arguments=["--raft-peer-protocol", "24"])
+def test_older_feature_level_is_refused(cluster):
+    assert cluster[0].do("AGENT", "PING").startswith("-NOAGENT some nodes of this cluster are too old")
+    with pytest.raises(Refused, match="too old"):
+        Link(cluster[0])
+    assert cluster[0].do("ACL", "SETUSER", "app", "+agent|ping").startswith("-ERR")
+
+
+@pytest.mark.cluster(nodes=1)
+def test_cluster_that_follows_a_redis(cluster):
+    node = cluster[0]
+    with nodes.RedisServer("repl-diskless-sync-delay 0") as redis, Connection(redis) as source:
+        source.do("SET", "k", "v")
+        link = opened(node)
+        node.do("REPLICAOF", *redis.address)
+        wait_until(lambda: node.do("GET", "k") == "v", "the full sync", cluster)
+        for client in (link, Link(node)):
+            replies = client.do("GET k", "SET k w", "MULTI", "GET k", "EXEC", "PUBLISH news x")
+            assert re.fullmatch(rb"\$1\r\nv\r\n-READONLY .*\r\n\+OK\r\n\+QUEUED\r\n\*1\r\n\$1\r\nv\r\n:0\r\n", replies)
+        link.send("XREAD BLOCK 0 STREAMS s $")
+        expect(link.frame().flags, BLOCKED, "XREAD")
+        source.do("XADD", "s", "1-1", "f", "v")
+        assert b"1-1" in link.trailer().replies
+        node.do("REPLICAOF", "NO", "ONE")
+        expect(link.do("SET k w"), b"+OK\r\n", "after the cut-over")

@@ -275,7 +275,7 @@ client|id client|info client|kill client|list client|no-evict client|no-touch cl
 command debug discard echo exec hello info lolwut monitor multi ping quit raft|health raft|nodes raft|snapshot
 raft|status reset
 role select shutdown time unwatch bgrewriteaof""".split()
-ANSWERED_CONTAINERS = ("command|", "commandlog|", "config|", "latency|", "slowlog|")
+ANSWERED_CONTAINERS = ("agent|", "command|", "commandlog|", "config|", "latency|", "slowlog|")
 
 
 def registry(node):

@@ -24,7 +24,7 @@ REFUSALS = ("-LOADING", "-CLUSTERDOWN", "-NOAUTH", "-ERR nodes write this", "-ER
 ALLOWED = set("""auth hello quit reset ping echo time info role raft|status raft|nodes cluster|info cluster|myid
     raft|health cluster|nodes cluster|shards cluster|slots command select asking readonly readwrite multi exec discard unwatch
     acl|whoami client|capa client|getname client|id client|info client|no-touch client|reply client|setinfo
-    client|setname""".split())
+    client|setname agent""".split())
 
 
 @pytest.fixture(autouse=True)

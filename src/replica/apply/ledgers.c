@@ -31,11 +31,15 @@ static void begin_round(struct ledger *ledger, uint64_t round) {
 
 /* --- limits ----------------------------------------------------------------------------------- */
 
-/* A part of what clients may use. */
+/* A replay knows only the limit in the log. */
 static size_t kept_bytes_max(const struct replica *replica) {
     enum { LEAST = 1 << 20, MOST = 256 << 20 };
-    uint64_t share = replica->client_memory.limit.total_bytes / 4;
-    return share == 0 || share > MOST ? MOST : share < LEAST ? LEAST : share;
+    const uint64_t shares[] = {replica->client_memory.limit.total_bytes / 4,
+                               storages_meter(replica->storages)->limit.process_bytes / 16};
+    uint64_t bytes = MOST;
+    for (size_t i = 0; i < COUNT_OF(shares); i++)
+        if (shares[i] != 0 && shares[i] < bytes) bytes = shares[i];
+    return bytes < LEAST ? LEAST : bytes;
 }
 
 void apply_tend_ledgers(struct replica *replica) {
@@ -128,6 +132,17 @@ static bool has_popped_in(const struct ledger *ledger, uint64_t round) {
     return ledger->has_popped && ledger->round == round;
 }
 
+static bool put_back(struct apply *apply, const struct ledger *ledger,
+                     const struct ledger_request *request) {
+    struct replica *replica = apply->replica;
+    if (!has_popped_in(ledger, request->round) ||
+        storages_read_only_error(replica->storages) != NULL)
+        return false;
+    loans_return_note(replica->storages, request->undo);
+    replica->statistics.given_back += apply->own != NULL;
+    return true;
+}
+
 /* The proposer may not have applied the pop yet, and only nodes have its undo. So the first END
  * freezes a ledger with an unread pop, and its proposer then sends another one with the undo. */
 static enum ledger_result end_ledger(struct apply *apply, const struct command_record *record,
@@ -142,12 +157,10 @@ static enum ledger_result end_ledger(struct apply *apply, const struct command_r
         if (session != NULL) session_await_record(replica, session);
         request.undo = buffer_bytes(&ledger->kept.undo);
         ledger_propose_end_as(replica, session, record->client, record->user, &request);
+        kept_replies_drop(ledger); /* Each further END would log another copy. */
         return LEDGER_PENDING;
     }
-    if (has_popped_in(ledger, request.round)) {
-        loans_return_note(replica->storages, request.undo);
-        replica->statistics.given_back += apply->own != NULL;
-    }
+    (void)put_back(apply, ledger, &request);
     waiters_remove_ledger(storages_waiters(replica->storages), ledger);
     return LEDGER_DONE;
 }
@@ -159,10 +172,9 @@ static void return_pop(struct apply *apply, const struct command_record *record,
     struct ledger_request request = ledger_request_of(record);
     bool may_return = is_from_holder(apply, record, ledger) ||
                       INJECTED(replica->config.planted_agent, AGENT_PLANTED_RETURN_AFTER_RESUME);
-    if (!may_return || !has_popped_in(ledger, request.round)) return;
-    loans_return_note(replica->storages, request.undo);
-    replica->statistics.given_back += apply->own != NULL;
-    begin_round(ledger, ledger->round);
+    bool repeats = request.undo.size == 0 && request.round == ledger->round && ledger->is_single;
+    if (may_return && (repeats || put_back(apply, ledger, &request)))
+        begin_round(ledger, ledger->round);
 }
 
 static enum ledger_result run_record(struct apply *apply, const struct command_record *record,
@@ -238,6 +250,8 @@ bool apply_begin_position(struct apply *apply, const struct command_record *reco
     for (uint32_t i = 0; i < position->queued; i++)
         kept_replies_append(ledger, BYTES("+QUEUED\r\n"));
     kept_replies_begin(ledger, reply);
+    const struct command *command = command_by_id(replica->config.registry, record->id);
+    reply->is_read = command != NULL && command->place == COMMAND_READ;
     apply->ledger = ledger;
     apply->kept_reply = record->id == RECORD_EXEC ? &apply->transaction.reply : reply;
     return true;

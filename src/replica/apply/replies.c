@@ -1,9 +1,11 @@
 /* replies.c: connects a record of this node's own batch with the client that waits for it. */
 #include "src/replica/apply/apply_internal.h"
 #include "src/replica/cluster/usage_polls.h"
+#include "src/replica/ledger/proposals.h"
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/tracking.h"
+#include "storages/core/ledgers/ledgers.h"
 #include "storages/core/units/whole_unit.h"
 
 /* Also answers the commands that are before this write in the session's reply queue. */
@@ -42,8 +44,8 @@ struct session *apply_begin_reply(struct apply *apply, const struct command_reco
 
 void apply_review_script(struct apply *apply, struct session *session,
                          const struct request *request, struct reply *reply, size_t mark) {
-    bool is_last = session != NULL ? session->queue.count == 0 && apply->ledger == NULL
-                                   : apply_remote_may_repeat(apply);
+    bool is_last = session != NULL ? session->queue.count == 0 : apply_remote_may_repeat(apply);
+    is_last &= apply->ledger == NULL || apply->ledger->is_single;
     is_last &= storages_unit(apply->replica->storages)->stop == UNIT_NOT_STOPPED;
     if (!usage_polls_review_script(apply->replica, reply, mark, is_last && !request->in_group))
         return;
@@ -53,7 +55,14 @@ void apply_review_script(struct apply *apply, struct session *session,
     }
     struct request again = *request;
     again.is_substitute = true; /* Its arguments are not in the query buffer. */
-    session_write(apply->replica, session, &again);
+    if (apply->ledger == NULL) {
+        session_write(apply->replica, session, &again);
+    } else {
+        ledger_propose_repeat(apply->replica, apply->ledger);
+        session_push_write(apply->replica, session, &again);
+        batch_append_copy(replica_open_batch(apply->replica),
+                          bytes_of(apply->rest.data, load_u32(apply->rest.data)), session);
+    }
     if (apply->is_tracked) reply_queue_track_last(&session->queue);
 }
 

@@ -56,16 +56,23 @@ void ledger_propose_end(struct replica *replica, struct session *session, uint64
                           &(struct ledger_request){.id = id, .round = unread_round});
 }
 
+static void propose_reset(struct replica *replica, const struct ledger *ledger, struct bytes undo) {
+    struct command_record fields = {.id = RECORD_LEDGER_RETURN,
+                                    .flags = undo.size > 0 ? RECORD_OWED : 0,
+                                    .client = ledger->holder.client,
+                                    .user = ledger->user->number};
+    append(replica, fields,
+           &(struct ledger_request){.id = ledger->id, .round = ledger->round, .undo = undo}, NULL);
+}
+
 void ledger_propose_return(struct replica *replica, uint64_t client) {
     const struct ledger *ledger =
         ledgers_find_holder(storages_ledgers(replica->storages),
                             (struct ledger_holder){replica->proposer.origin, client});
-    if (ledger == NULL || ledger->kept.undo.size == 0) return;
-    struct command_record fields = {.id = RECORD_LEDGER_RETURN,
-                                    .flags = RECORD_OWED,
-                                    .client = client,
-                                    .user = ledger->user->number};
-    struct ledger_request request = {
-        .id = ledger->id, .round = ledger->round, .undo = buffer_bytes(&ledger->kept.undo)};
-    append(replica, fields, &request, NULL);
+    if (ledger != NULL && ledger->kept.undo.size > 0)
+        propose_reset(replica, ledger, buffer_bytes(&ledger->kept.undo));
+}
+
+void ledger_propose_repeat(struct replica *replica, const struct ledger *ledger) {
+    propose_reset(replica, ledger, BYTES(""));
 }

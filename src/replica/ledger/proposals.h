@@ -25,6 +25,8 @@ void ledger_propose_end(struct replica *replica, struct session *session, uint64
 /* Puts back what a ledger's round has popped, if this node has the undo, and resets that round. The
  * holder is a client of this node, and must never send the round's reply. */
 void ledger_propose_return(struct replica *replica, uint64_t client);
+/* Resets a round that is one script without an effect, so that its holder can propose it again. */
+void ledger_propose_repeat(struct replica *replica, const struct ledger *ledger);
 
 /* --- for the apply ---------------------------------------------------------------------------- */
 

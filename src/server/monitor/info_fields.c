@@ -50,6 +50,7 @@
 #include "storages/core/command/restrictions.h"
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/waiters.h"
+#include "storages/core/ledgers/ledgers.h"
 #include "storages/core/scripts/scripts.h"
 #include "storages/core/subscribers/emitter.h"
 #include "storages/generic/enabled_modules.h"
@@ -242,6 +243,11 @@ DEFINE_NUMBER(blocking_keys_on_nokey,
               waiters_count_keys(replica_storages(facts->server->replica)).needed)
 DEFINE_NUMBER(unauthenticated_clients, facts->server->unauthenticated_count)
 DEFINE_NUMBER(tracking_clients, replica_tracking_figures(facts->server->replica).clients)
+DEFINE_NUMBER(ledgers, storages_ledgers(replica_storages(facts->server->replica))->count)
+DEFINE_NUMBER(ledgers_detached,
+              storages_ledgers(replica_storages(facts->server->replica))->detached_count)
+DEFINE_NUMBER(ledgers_kept_bytes,
+              storages_ledgers(replica_storages(facts->server->replica))->kept_bytes)
 
 static const struct info_field client_fields[] = {
     NUMBER("connected_clients", connected_clients),
@@ -257,6 +263,9 @@ static const struct info_field client_fields[] = {
     NUMBER("unauthenticated_clients", unauthenticated_clients),
     NUMBER("total_blocking_keys", blocking_keys),
     NUMBER("total_blocking_keys_on_nokey", blocking_keys_on_nokey),
+    NUMBER("ledgers", ledgers),
+    NUMBER("ledgers_detached", ledgers_detached),
+    NUMBER("ledgers_kept_bytes", ledgers_kept_bytes),
 };
 
 /* --- Memory ---------------------------------------------------------------------------------- */

@@ -727,7 +727,7 @@ static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes k
     struct waiter_answer answer = served_answer(waiters, waiter, &text);
     struct ledger *ledger = ledger_of(waiters, waiter);
     bool borrows = may_borrow(waiters, waiter);
-    bool keeps_undo = ledger != NULL && command_pops(waiter->command);
+    bool keeps_undo = ledger != NULL && ledger->is_single && command_pops(waiter->command);
     struct bytes *args = take_arguments(waiter);
     struct command_call call = {
         .command = waiter->command,
@@ -972,7 +972,7 @@ void waiters_end_loan(struct waiters *waiters, struct loan *loan, bool is_taken)
         resume_waiting(waiters, waiter);
         return;
     }
-    if (ledger != NULL) keep_undo(ledger, loan);
+    if (ledger != NULL && ledger->is_single) keep_undo(ledger, loan);
     if (is_taken)
         loans_take(waiters->storages, loan);
     else

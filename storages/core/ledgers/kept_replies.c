@@ -42,12 +42,12 @@ void kept_replies_lose(struct ledger *ledger) {
     recount(ledger);
 }
 
-/* --- the limit -------------------------------------------------------------------------------- */
-
-static void drop(struct ledger *ledger) {
+void kept_replies_drop(struct ledger *ledger) {
     buffer_clear(&ledger->kept.undo);
     kept_replies_lose(ledger);
 }
+
+/* --- the limit -------------------------------------------------------------------------------- */
 
 static const struct ledger_user *largest_user(const struct ledgers *ledgers) {
     const struct ledger_user *largest = table_at(ledgers->users, 0);
@@ -66,7 +66,7 @@ static bool drop_some(struct ledgers *ledgers) {
     for (struct ring *at = ledgers->kept.next, *next;
          at != NULL && at != &ledgers->kept && before - user->kept_bytes <= wanted; at = next) {
         next = at->next;
-        if (ledger_at(at)->user == user) drop(ledger_at(at));
+        if (ledger_at(at)->user == user) kept_replies_drop(ledger_at(at));
     }
     return user->kept_bytes < before;
 }
@@ -102,7 +102,7 @@ int64_t kept_replies_deadline_ms(const struct ledgers *ledgers) {
 
 void kept_replies_trim(struct ledgers *ledgers, int64_t now_ms) {
     while (ledgers->kept.next != NULL && kept_replies_deadline_ms(ledgers) <= now_ms)
-        drop(ledger_at(ledgers->kept.next));
+        kept_replies_drop(ledger_at(ledgers->kept.next));
     while (ledgers->kept_bytes > ledgers->kept_bytes_max && drop_some(ledgers)) {
     }
 }
@@ -170,13 +170,13 @@ void kept_replies_take_over(struct ledgers *ledgers, struct ledgers *old) {
     while (old->kept.next != NULL) {
         struct ledger *from = ledger_at(old->kept.next), *to = ledgers_find(ledgers, from->id);
         if (to != NULL && to->changes == from->changes && !from->kept.is_lost) {
-            drop(to);
+            kept_replies_drop(to);
             to->kept = (struct kept_replies){.replies = from->kept.replies,
                                              .undo = from->kept.undo,
                                              .since_ms = from->kept.since_ms};
             from->kept.replies = from->kept.undo = (struct buffer){0};
             make_newest(to);
         }
-        drop(from);
+        kept_replies_drop(from);
     }
 }

@@ -16,6 +16,8 @@ static inline uint32_t kept_replies_round_max(const struct ledger *ledger) {
 /* Forgets the replies and the pop of the ledger's round, which begins again or is replaced. */
 void kept_replies_reset(struct ledger *ledger);
 void kept_replies_lose(struct ledger *ledger);
+/* The same, and frees the undo. */
+void kept_replies_drop(struct ledger *ledger);
 /* Appends text that the apply does not build. */
 void kept_replies_append(struct ledger *ledger, struct bytes text);
 

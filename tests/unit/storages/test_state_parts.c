@@ -204,14 +204,14 @@ Test(state_parts, keep_their_file_order) {
                  "*time-ms *level *offset-ms *pause *growth *deferred *memory-limit *intake "
                  "*script-time-us *rolling-digest *setting- effects source touches users feeds "
                  "waiters emitter shards cuts script eval-script (libraries) indexes edits "
-                 "kills renamed restore incomplete loans db-stamps stopped-units");
+                 "kills renamed restore incomplete loans db-stamps stopped-units ledgers");
 }
 
 Test(state_parts, keep_their_digest_order) {
     expect_order(&parts_in_digest_order,
                  "*setting- *level *offset-ms touches *pause users *growth source shards "
                  "*script-time-us effects feeds script (libraries) *time-ms indexes cuts edits "
-                 "kills restore loans db-stamps stopped-units");
+                 "kills restore loans db-stamps stopped-units ledgers");
 }
 
 static size_t occurrences(const struct state_parts *parts, const struct state_part *part) {

@@ -44,6 +44,23 @@ void caching_begin(struct replica *replica, struct session *session) {
     session_track(replica, session, &(struct tracking_wish){0});
 }
 
+void caching_greet(struct buffer *out) {
+    dialogue_write(out, "HELLO 3");
+    dialogue_write(out, "CLIENT TRACKING ON");
+}
+
+void caching_run_hello(struct command_call *call) {
+    struct session *session = call->session;
+    session->protocol = 3;
+    reply_ok(call->reply);
+}
+
+void caching_run_tracking(struct command_call *call) {
+    struct session *session = call->session;
+    session_track(session->memory.replica, session, &(struct tracking_wish){0});
+    reply_ok(call->reply);
+}
+
 bool caching_has_clients(const struct world *world) {
     return world->caching->per_mille > 0;
 }
@@ -135,11 +152,12 @@ static void judge(struct world *world, uint32_t client, uint64_t bound_us) {
     }
 }
 
-/* Of a node that was held up nobody can expect a word. */
+/* Of a node that was held up nobody can expect a word. The agent's clients are checked at rest. */
 void caching_look(struct world *world, uint32_t client) {
     const struct node *node = &world->nodes[clients_node_of(world, client)];
     uint64_t bound_us = STALE_US + world->replica_config.raft.election_us * STALE_PERCENT / 100;
-    if (node->held_until_us + bound_us < world->now_us) judge(world, client, bound_us);
+    if (clients_node_of(world, client) != 0 && node->held_until_us + bound_us < world->now_us)
+        judge(world, client, bound_us);
 }
 
 void caching_judge(struct world *world) {

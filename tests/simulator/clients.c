@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "resp/parse_reply.h"
+#include "tests/simulator/agents/agents.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/flavours.h"
 #include "tests/simulator/memory/memory.h"
@@ -26,6 +27,7 @@ enum {
     CONFIGURATIONS_MAX = 500000,
     SPLIT_PARTS_MAX = 4,
     ATTEMPTS_MAX = 8,
+    AGENT_WRITERS = 3,
 };
 
 /* What the next reply on a connection belongs to. */
@@ -92,6 +94,7 @@ struct client {
     bool is_guest;        /* only does what a user of granting.c may */
     bool operates;        /* stays in its group, and only sends what shards/operator.c wants */
     bool subscribes;      /* only listens to the channel of shards/relay.c or channels.c */
+    bool uses_agent;      /* so its node is 0 */
     bool is_subscribed;   /* or has asked for it, on this connection */
     uint64_t patience_us; /* then it goes to another node; 0: it never does */
     uint64_t asked_us;    /* when it last heard something, or began to wait */
@@ -105,7 +108,7 @@ struct object_use {
 
 struct clients {
     uint32_t count;
-    struct client at[CLIENTS_MAX];
+    struct client at[CLIENTS_MAX + 1]; /* the last one stands for the agent, and has no role */
     struct connection **connections;
     size_t connection_count, connection_capacity;
     struct connection **open; /* those that are open at a node */
@@ -224,6 +227,17 @@ static void create_fillers(struct world *world) {
     }
 }
 
+/* The checkers of subscribers need to know the client's node. */
+static void choose_path(struct world *world, struct client *client, bool may_use_agent) {
+    client->uses_agent = may_use_agent && !client->listens;
+    client->think_us = (client->uses_agent ? 4000u : 32000u) << world_below(world, 4);
+    if (!client->uses_agent) return;
+    client->node = 0;
+    if (world->has_single_faults)
+        client->patience_us =
+            client->works && world_chance(world, 400) ? world_paced_us(world, 100, 4) : 0;
+}
+
 struct clients *clients_create(struct world *world) {
     struct clients *clients = memory_allocate_zeroed(sizeof(*clients));
     world->clients = clients;
@@ -257,13 +271,15 @@ struct clients *clients_create(struct world *world) {
         return clients;
     }
     uint64_t busiest = world_below(world, world_chance(world, 300) ? 10 : 4); /* some are quiet */
+    /* Each node has somebody who writes in the end, those that join too. */
+    uint32_t direct = world->fault_on[FAULT_members] ? MEMBERS_MAX : world->node_count;
+    uint32_t writers = world->agents == NULL ? direct : direct + AGENT_WRITERS;
+    if (world->agents != NULL) clients->count = writers + (uint32_t)world_between(world, 1, 3);
     for (uint32_t i = 0; i < clients->count; i++) {
         struct client *client = &clients->at[i];
         client->world = world;
         client->node = i % world->node_count + 1;
         client->think_us = 1000u << world_between(world, busiest, 9);
-        /* Each node has somebody who writes in the end, those that join too. */
-        uint32_t writers = world->fault_on[FAULT_members] ? MEMBERS_MAX : world->node_count;
         bool must_listen = publishing_is_busy(world) && i >= writers && i < writers + 2;
         client->watches = i >= writers && !must_listen && world_chance(world, 500);
         if (client->watches) client->think_us = 8000u << world_below(world, 4);
@@ -280,6 +296,7 @@ struct clients *clients_create(struct world *world) {
         if (!client->watches && world_chance(world, 500)) {
             client->patience_us = world_between(world, 500 * 1000, 3000 * 1000);
         }
+        if (world->agents != NULL) choose_path(world, client, i >= direct);
         plan(world, i, world_between(world, 0, 1000 * 1000));
     }
     return clients;
@@ -313,19 +330,45 @@ static void append_pointer(struct connection ***list, size_t *count, size_t *cap
     (*list)[(*count)++] = connection;
 }
 
-static void connect_client(struct world *world, uint32_t index) {
+struct connection *clients_connect(struct world *world, uint32_t index, uint32_t node) {
     struct clients *clients = world->clients;
     struct connection *connection = memory_allocate_zeroed(sizeof(*connection));
     connection->world = world;
     connection->id = (uint32_t)clients->connection_count + 1;
     connection->client = index;
-    connection->node = clients->at[index].node;
-    connection->open = true;
-    clients->at[index].connection = connection;
+    connection->node = node;
+    connection->open = node != 0;
     append_pointer(&clients->connections, &clients->connection_count, &clients->connection_capacity,
                    connection);
-    append_pointer(&clients->open, &clients->open_count, &clients->open_capacity, connection);
+    if (connection->open)
+        append_pointer(&clients->open, &clients->open_count, &clients->open_capacity, connection);
+    else
+        agents_accept(connection);
     world_trace(world, connection->id, "c%u connects to n%u", index, connection->node);
+    return connection;
+}
+
+struct chunk *clients_chunk(struct bytes data) {
+    struct chunk *chunk = chunk_create(data.size);
+    memcpy(chunk->data, data.data, data.size);
+    chunk->used = data.size;
+    return chunk;
+}
+
+void clients_transmit(struct connection *connection, enum event_kind kind, struct bytes data) {
+    struct world *world = connection->world;
+    uint64_t *last_us = kind == EVENT_TO_NODE ? &connection->to_node_us : &connection->to_client_us;
+    uint64_t at_us = world->now_us + world_between(world, 30, 300);
+    if (at_us > *last_us) *last_us = at_us;
+    world_at(world, *last_us,
+             (struct event){.kind = kind,
+                            .connection = connection,
+                            .chunk = data.size == 0 ? NULL : clients_chunk(data)});
+}
+
+struct connection *clients_any_open(struct world *world) {
+    const struct clients *clients = world->clients;
+    return clients->open_count == 0 ? NULL : clients->open[world_below(world, clients->open_count)];
 }
 
 void clients_forget(struct world *world, struct connection *connection) {
@@ -350,6 +393,7 @@ struct connection *clients_readable(struct world *world, uint32_t node) {
         struct connection *connection = clients->open[at];
         if (++at == count) at = 0;
         if (connection->node != node || connection->world != world) continue;
+        if (agents_are_partitioned(connection)) continue;
         if (connection->closed_by_client && connection->arrived.size == 0) return connection;
         if (connection->arrived.size == 0) continue;
         const struct session *session = connection->session;
@@ -532,12 +576,11 @@ static void disconnect(struct world *world, uint32_t index) {
     struct connection *connection = client->connection;
     if (connection == NULL) return;
     world_trace(world, connection->id, "c%u leaves n%u", index, connection->node);
-    uint64_t at_us = world->now_us + world_between(world, 30, 300);
-    if (at_us < connection->to_node_us) at_us = connection->to_node_us;
-    world_at(world, at_us, (struct event){.kind = EVENT_TO_NODE, .connection = connection});
+    clients_transmit(connection, EVENT_TO_NODE, (struct bytes){0});
     leave_jobs(world, client);
-    lose_connection(world, index, connection->open); /* or the node was gone before */
-    client->node = world_any_data_node(world);
+    /* Otherwise the node was gone before, or the agent may be unable to return an element. */
+    lose_connection(world, index, client->uses_agent ? world->has_single_faults : connection->open);
+    if (!client->uses_agent) client->node = world_any_data_node(world);
     plan(world, index, world_between(world, 500, world->coordinator == NULL ? 50000 : 2000));
 }
 
@@ -1131,6 +1174,17 @@ uint64_t clients_oldest_request_us(struct world *world) {
     return oldest_us;
 }
 
+uint64_t clients_agent_wait_began_us(const struct world *world) {
+    uint64_t began_us = UINT64_MAX;
+    for (uint32_t i = 0; i < world->clients->count; i++) {
+        const struct client *client = &world->clients->at[i];
+        if (client->uses_agent && !client->works && client->waiting_count > 0 &&
+            client->asked_us < began_us)
+            began_us = client->asked_us;
+    }
+    return began_us;
+}
+
 static uint32_t count_of_all(const struct world *world) {
     if (world->coordinator != NULL) return world->clients->object_count;
     return world->clients->object_count + appending_generations(world);
@@ -1165,17 +1219,9 @@ static void ask_for_all(struct world *world, struct client *client, struct buffe
     }
 }
 
-static void send_to_node(struct world *world, struct client *client, struct buffer *out) {
-    struct connection *connection = client->connection;
-    struct chunk *chunk = chunk_create(out->size);
-    memcpy(chunk->data, out->data, out->size);
-    chunk->used = out->size;
+static void send_to_node(struct client *client, struct buffer *out) {
+    clients_transmit(client->connection, EVENT_TO_NODE, buffer_bytes(out));
     buffer_clear(out);
-    uint64_t at_us = world->now_us + world_between(world, 30, 300);
-    if (at_us < connection->to_node_us) at_us = connection->to_node_us;
-    connection->to_node_us = at_us;
-    world_at(world, at_us,
-             (struct event){.kind = EVENT_TO_NODE, .connection = connection, .chunk = chunk});
 }
 
 /* Only a PUBLISH that follows no unanswered command can skip the log. */
@@ -1195,12 +1241,17 @@ static void pipeline(struct world *world, uint32_t index) {
             presence_ask(world, index, &out);
         else
             publishing_listen(world, index, &out);
-        if (out.size > 0) send_to_node(world, client, &out);
+        if (out.size > 0) send_to_node(client, &out);
         buffer_clear(&out);
         return;
     }
     uint32_t counter;
-    if (client->caches) {
+    if (client->caches && client->uses_agent && !client->is_subscribed) {
+        caching_greet(&out);
+        for (uint32_t i = 0; i < CACHING_GREETINGS; i++)
+            expect(client, WAITING_NOISE, 0);
+        client->is_subscribed = true;
+    } else if (client->caches) {
         bool asks = !clients->stopped && caching_ask(world, index, &out, &counter);
         if (asks) expect(client, WAITING_CACHED, counter);
     } else if (clients->asking_all) {
@@ -1235,7 +1286,7 @@ static void pipeline(struct world *world, uint32_t index) {
     if (client->pipelines_open++ == 0) client->asked_us = world->now_us;
     world_trace(world, hash_bytes(buffer_bytes(&out), index), "c%u asks n%u %u things", index,
                 client->node, client->waiting_count);
-    send_to_node(world, client, &out);
+    send_to_node(client, &out);
 }
 
 /* When nothing else is asked any more, somebody pushes for those who still wait. */
@@ -1322,8 +1373,8 @@ void clients_act(struct world *world, uint32_t index) {
                      helps_out(world, client);
     if (client->connection == NULL && is_needed) {
         if (world->nodes[client->node].is_witness) client->node = world_any_data_node(world);
-        if (world->nodes[client->node].replica != NULL) {
-            connect_client(world, index);
+        if (client->uses_agent || world->nodes[client->node].replica != NULL) {
+            client->connection = clients_connect(world, index, client->node);
         } else if (!world->healed || !world->nodes[client->node].exists) {
             client->node = world_any_data_node(world);
         }
@@ -1345,7 +1396,9 @@ void clients_act(struct world *world, uint32_t index) {
 void clients_bytes_at_node(struct world *world, struct event *event) {
     (void)world;
     struct connection *connection = event->connection;
-    if (event->chunk == NULL) {
+    if (connection->node == 0) {
+        agents_receive(connection, event->chunk);
+    } else if (event->chunk == NULL) {
         connection->closed_by_client = true;
     } else if (connection->open) {
         buffer_append(&connection->arrived, event->chunk->data, event->chunk->used);
@@ -1353,20 +1406,12 @@ void clients_bytes_at_node(struct world *world, struct event *event) {
     chunk_release(event->chunk);
 }
 
-void clients_output(struct world *world, struct session *session) {
-    struct connection *connection = session->owner;
+void clients_output(struct session *session) {
     size_t size = session_sendable_size(session);
     if (size == 0) return;
-    struct chunk *chunk = chunk_create(size);
-    memcpy(chunk->data, session->output.data, size);
-    chunk->used = size;
+    clients_transmit(session->owner, EVENT_TO_CLIENT, bytes_of(session->output.data, size));
     buffer_consume(&session->output, size);
     if (session->awaited_counts.size > 0 || session->agent != NULL) session->output_bytes += size;
-    uint64_t at_us = world->now_us + world_between(world, 30, 300);
-    if (at_us < connection->to_client_us) at_us = connection->to_client_us;
-    connection->to_client_us = at_us;
-    world_at(world, at_us,
-             (struct event){.kind = EVENT_TO_CLIENT, .connection = connection, .chunk = chunk});
 }
 
 static bool read_results(struct history_operation *operation, enum waiting_for what,
@@ -1452,6 +1497,8 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
     }
     if (standalone_has_client(world, index))
         standalone_errors_check(world, client->connection, waiting_at(client, 0)->sent_us, value);
+    if (client->uses_agent && !client->is_guest)
+        agents_check_reply(world, index, waiting_at(client, 0)->sent_us, value);
     /* The connection ends now, except after a command that has run for some of its keys. */
     if (dialogue_is_error(value, "UNKNOWN this command was executed for only")) {
         disconnect(world, index);
@@ -1581,7 +1628,8 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
         }
         break;
     }
-    if (fine) return;
+    /* The agent refuses even MULTI, and then closes the connection. */
+    if (fine || dialogue_is_error(value, "CLUSTERDOWN The agent")) return;
     struct buffer text = {0};
     reply_value_dump(value, &text);
     world_violation(world, "c%u gets a reply that does not fit its request: %.*s", index,
@@ -1614,8 +1662,12 @@ static void take_replies(struct world *world, uint32_t index) {
 void clients_bytes_at_client(struct world *world, struct event *event) {
     struct connection *connection = event->connection;
     struct client *client = &world->clients->at[connection->client];
-    if (client->connection == connection) {
+    if (connection->client == CLIENTS_MAX) {
+        agents_receive(connection, event->chunk);
+    } else if (client->connection == connection) {
         if (event->chunk == NULL) {
+            if (client->uses_agent && !client->is_guest) /* whose user may be deleted */
+                agents_check_reply(world, connection->client, client->asked_us, NULL);
             world_trace(world, connection->id, "c%u: n%u has closed", connection->client,
                         connection->node);
             lose_connection(world, connection->client, false);
@@ -1642,7 +1694,8 @@ void clients_spread(struct world *world) {
         for (uint32_t k = 1;
              k <= NODES_MAX && (world->nodes[node].is_dead || world->nodes[node].is_witness); k++)
             node = world_nth_node(world, i + k);
-        if (standalone_has_client(world, i)) node = clients->at[i].node;
+        if (standalone_has_client(world, i) || clients->at[i].uses_agent)
+            node = clients->at[i].node;
         if (clients->at[i].connection != NULL && clients->at[i].node != node) {
             disconnect(world, i);
         }

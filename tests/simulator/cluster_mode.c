@@ -14,7 +14,7 @@ static uint64_t dice_of(const struct world *world) {
 }
 
 bool cluster_mode_is_used(const struct world *world) {
-    return world->coordinator != NULL || dice_of(world) % 4 == 0;
+    return world->coordinator != NULL || (dice_of(world) % 4 == 0 && world->agents == NULL);
 }
 
 bool cluster_mode_wants_switch(struct world *world) {

@@ -99,7 +99,7 @@ void crashing_create(struct world *world) {
         is_wanted = current_world == NULL && random_mix(world->options->seed ^ 0xc4a5) % 24 == 0;
     is_wanted &=
         !standalone_choices(world)->is_gentle && !standalone_choices(world)->has_one_workload;
-    if (!is_wanted || world->is_calm) return;
+    if (!is_wanted || world->is_calm || world->has_single_faults) return;
     struct crashing *crashing = world->crashing = memory_allocate_zeroed(sizeof(*crashing));
     random_init(&crashing->random, world->options->seed);
     if (world->coordinator == NULL)

@@ -6,6 +6,15 @@
 
 enum { EVERYONE = 0 };
 
+const char *faults_name(enum fault fault) {
+    static const char *const names[] = {
+#define FAULT_NAME(name) #name,
+        FAULTS(FAULT_NAME)
+#undef FAULT_NAME
+    };
+    return names[fault];
+}
+
 /* Calm seeds hold still: no nodes come and go there, nor is anybody besieged. Drawn apart, so that
  * seeds without them stay what they were. */
 static void choose_apart(struct world *world, enum fault fault, uint32_t percent) {
@@ -398,7 +407,7 @@ static void spoil_disk(struct world *world, enum fault fault) {
     end_in(world, fault, world_paced_us(world, 125, 6), EVERYONE, node->id);
 }
 
-static void hang_disk(struct world *world, struct node *node) {
+void faults_hang_disk(struct world *world, struct node *node) {
     world->has_hung = true;
     simulated_disk_hang(node->disk, true);
     world_trace(world, node->id, "n%u: the disk hangs", node->id);
@@ -411,7 +420,7 @@ static void hang_disks(struct world *world) {
     uint64_t us = world_paced_us(world, 2000, 5);
     for (uint32_t id = 1; id <= world->node_count; id++) {
         if ((chosen != EVERYONE && id != chosen) || !world->nodes[id].exists) continue;
-        hang_disk(world, &world->nodes[id]);
+        faults_hang_disk(world, &world->nodes[id]);
         end_in(world, FAULT_hung_disks, us + world_paced_us(world, 10, 8), EVERYONE, id);
     }
 }
@@ -548,16 +557,11 @@ static bool choose_scapegoat(struct world *world) {
 
 static void strike_now(struct world *world) {
     enum fault fault;
-    if (world->is_calm && !choose_scapegoat(world)) return;
+    if (world->has_single_faults || (world->is_calm && !choose_scapegoat(world))) return;
     if (!draw_fault(world, &fault)) return;
     if (needs_peers(fault) && world->node_count == 1) return;
     if (fault == FAULT_blackouts && world_chance(world, 600)) return;
-    static const char *const names[] = {
-#define FAULT_NAME(name) #name,
-        FAULTS(FAULT_NAME)
-#undef FAULT_NAME
-    };
-    world_trace(world, fault, "fault: %s", names[fault]);
+    world_trace(world, fault, "fault: %s", faults_name(fault));
     bool is_damage = fault >= FAULT_bit_flips && fault <= FAULT_decays;
     if (!is_damage) world->result->figures.faults[fault]++; /* else when it has struck */
     strike(world, fault);
@@ -584,7 +588,7 @@ static void spoil_load(struct world *world, struct node *node,
     bool is_due = status->receive_phase == last_pass &&
                   status->verified + read_ahead < status->receive_total &&
                   status->receive_position.index != node->spoiled_index;
-    if (!is_due || world->healed || world->is_calm) return;
+    if (!is_due || world->healed || world->is_calm || world->has_single_faults) return;
     node->spoiled_index = status->receive_position.index;
     if (!world_chance(world, node->is_witness ? 100 : 300)) return;
     world_trace(world, node->id, "n%u: the received snapshot goes bad", node->id);
@@ -706,7 +710,7 @@ static void begin_ailment(struct world *world) {
     case AILMENT_hung_disk:
         world->slow_disk_us =
             world->replica_config.raft.disk_stall_us / 4; /* until it hands over */
-        hang_disk(world, node);
+        faults_hang_disk(world, node);
         break;
     case AILMENT_none:
     case AILMENT_COUNT:
@@ -782,7 +786,7 @@ void faults_heal(struct world *world, bool leaves_one) {
 /* A node with a blocked client has the most to lose. */
 void faults_hang_one(struct world *world) {
     uint32_t id = clients_node_of_worker(world);
-    hang_disk(world, id != 0 && world->nodes[id].exists ? &world->nodes[id] : victim(world));
+    faults_hang_disk(world, id != 0 && world->nodes[id].exists ? &world->nodes[id] : victim(world));
 }
 
 void faults_keep_down(struct world *world, uint32_t id) {

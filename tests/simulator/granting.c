@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "src/replica/agent/agent.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/generic/user_commands.h"
@@ -74,12 +75,13 @@ static void run_auth(struct command_call *call) {
     }
     replica_session_log_in(connection->world->nodes[connection->node].replica, session,
                            account->number);
+    if (session->agent != NULL) agent_note_login(session, call->command, call->args[1], BYTES(""));
     reply_ok(call->reply);
 }
 
 /* The numbers are those of the server, which is not here. */
 #define AUTH_FIELDS                                                                                \
-    .id = 828, .name = "auth", .run = run_auth, .arity = 2, .place = COMMAND_SESSION,              \
+    .id = 828, .name = "auth", .run = run_auth, .arity = -2, .place = COMMAND_SESSION,             \
     .flags = COMMAND_NO_AUTH | COMMAND_LOGS_IN
 #define DELUSER_FIELDS                                                                             \
     .id = 829, .name = "deluser", .run = users_run_delete, .arity = -3, .place = COMMAND_LOG,      \

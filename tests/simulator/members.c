@@ -5,6 +5,7 @@
  * --join does it: once some node has the configuration with it as committed. One that was removed
  * runs on for a while. While a node has not got back what its disk has lost, the others stay: it is
  * that one which may be replaced. */
+#include "tests/simulator/agents/agents.h"
 #include "tests/simulator/shards/splitting.h"
 #include "tests/simulator/witnesses.h"
 #include "tests/simulator/world.h"
@@ -79,7 +80,8 @@ void members_strike(struct world *world) {
     else
         plan->change = (struct replica_change){.kind = REPLICA_REMOVE, .id = to_be_removed(world)};
     uint32_t leaves = adds ? plan->change.member.replaces : plan->change.id;
-    if (splitting_needs_node(world, leaves)) return;
+    if (splitting_needs_node(world, leaves) || !single_faults_allow_loss(world, leaves, adds))
+        return;
     /* The cluster refuses to lose its last data node, provided that it knows the roles. */
     bool takes_last = world->witnesses.is_used && !adds && roles_is_last_data_node(world, leaves);
     if (takes_last && !(members_are_settled(world) && roles_are_known(world))) return;
@@ -89,7 +91,7 @@ void members_strike(struct world *world) {
     if (leaves != 0) publishing_node_leaves(world, leaves);
     plan->is_open = true;
     plan->ticket = 0;
-    plan->is_busy = world_chance(world, 700);
+    plan->is_busy = world_chance(world, 700) && !world->has_single_faults;
     world_trace(world, plan->change.id, "the operator wants n%u %s", plan->change.id,
                 adds ? "added" : "removed");
 }

@@ -1,4 +1,6 @@
 simulator_sources = files(
+  'agents/agents.c',
+  'agents/single_faults.c',
   'appending.c',
   'appends.c',
   'caching.c',
@@ -68,5 +70,5 @@ if units
   simulator_sources = run_command(write_units, simulator_sources, check: true).stdout().strip().split('\n')
 endif
 executable('simulate', simulator_sources,
-  include_directories: root, dependencies: [replica, admin_core, cluster_fixtures, fast_link],
+  include_directories: root, dependencies: [replica, admin_core, agent_core, cluster_fixtures, fast_link],
   override_options: ['optimization=1'])

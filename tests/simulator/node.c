@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "raft/journal/journal_parts.h"
 #include "src/replica/state/free_memory.h"
+#include "tests/simulator/agents/agents.h"
 #include "tests/simulator/memory/memory.h"
 #include "tests/simulator/shards/backups.h"
 #include "tests/simulator/shards/coordinator.h"
@@ -338,7 +339,7 @@ static void read_client(struct world *world, struct node *node, struct connectio
     if (connection->closed_by_client && connection->arrived.size == 0) {
         world_trace(world, connection->id, "n%u: client %u is gone", node->id, connection->client);
         if (connection->session != NULL) {
-            clients_output(world, connection->session); /* It was on its way. */
+            clients_output(connection->session); /* It was on its way. */
             replica_client_close(node->replica, connection->session);
         }
         clients_forget(world, connection);
@@ -535,8 +536,10 @@ static bool write_output(struct world *world, struct node *node) {
         (world->crashing != NULL ? crashing_hear : replicating_hear)(world, node, session);
         return true;
     }
-    clients_output(world, session);
-    replica_client_sent(node->replica, session, node_moment(world, node));
+    /* An agent's link is dirty after each attempt to resume it. */
+    bool is_idle_link = session->agent != NULL && session_sendable_size(session) == 0;
+    clients_output(session);
+    if (!is_idle_link) replica_client_sent(node->replica, session, node_moment(world, node));
     if (session_may_end(session)) {
         struct connection *connection = session->owner;
         world_at(world, connection->to_client_us,
@@ -733,6 +736,7 @@ static void step(struct world *world, struct node *node) {
         node->phase = PHASE_IDLE;
         read_on(world, node);
         jobs_tend(world, node);
+        agents_note_node(world, node);
         if (world->memory != NULL) node_memory_end_turn(world, node);
         node->presence = replica_presence(node->replica);
         break;

@@ -10,7 +10,7 @@
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/world.h"
 
-/* The server's rows for CLIENT are in src/server, which the simulator does not link. */
+/* The server's rows for CLIENT and HELLO are in src/server, which the simulator does not link. */
 static const struct command rows[] = {
     {.id = 990, .name = "client", .arity = -2, .place = COMMAND_SESSION},
     {.id = 991,
@@ -26,6 +26,12 @@ static const struct command rows[] = {
      .place = COMMAND_LOG,
      .effect = EFFECT_NONE,
      .flags = COMMAND_IGNORES_PAUSE},
+    {.id = 993,
+     .name = "client|tracking",
+     .run = caching_run_tracking,
+     .arity = 3,
+     .place = COMMAND_SESSION},
+    {.id = 994, .name = "hello", .run = caching_run_hello, .arity = 2, .place = COMMAND_SESSION},
 };
 const struct command_family pausing_family = {rows, COUNT_OF(rows)};
 

@@ -19,6 +19,7 @@ struct planted_bug {
     uint32_t gateway; /* bits of enum gateway_planted; these bugs are sought with --standalone */
     uint32_t restore; /* bits of enum source_planted; sought in the runs of shards/restores.h */
     uint32_t memory;  /* bits of enum memory_planted; these bugs are sought with --memory */
+    uint32_t agent;   /* bits of enum agent_planted; these bugs are sought with --agents */
     bool needs_witnesses;    /* the other bugs are sought in seeds without them */
     bool needs_sieges;       /* it is sought with --sieges */
     bool needs_slow_nodes;   /* it is sought with --slow-nodes */

@@ -7,7 +7,7 @@
 
 /* One seed in eight. */
 bool roles_seed_has_witnesses(const struct world_options *options) {
-    if (options->witnesses != WITNESSES_BY_SEED) return options->witnesses == WITNESSES_ALWAYS;
+    if (options->witnesses != SEEDS_SOME) return options->witnesses == SEEDS_ALL;
     return random_mix(options->seed ^ 0x77519c) % 8 == 0;
 }
 

@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "tests/simulator/agents/agents.h"
 #include "tests/simulator/planted.h"
 #include "tests/simulator/world.h"
 
@@ -58,6 +59,8 @@ static void usage(void) {
         "         --memory        clients fill the nodes' memory; also with shards\n"
         "         --wipes         directories are lost, and empty nodes replace their members\n"
         "         --witness       every seed has witnesses, instead of one in eight\n"
+        "         --agents        every seed has clients that use the agent, instead of one in "
+        "eight\n"
         "         --planted NAME  switches a mistake on; NAME is one of:\n");
     for (size_t i = 0; i < planted_bug_count; i++)
         fprintf(stderr, "           %s (%s)\n", planted_bugs[i].name, planted_bugs[i].rule);
@@ -171,6 +174,7 @@ static bool is_counted(const struct options *options, const char *name) {
     static const char *const only_standalone[] = {STANDALONE_FIGURES(FIGURE_NAME)};
     static const char *const only_with_memory[] = {MEMORY_FIGURES(FIGURE_NAME)};
     static const char *const only_with_wipes[] = {WIPE_FIGURES(FIGURE_NAME)};
+    static const char *const only_with_agents[] = {AGENT_FIGURES(FIGURE_NAME)};
 #undef FIGURE_NAME
     static const char *const also_with_memory[] = {"steps",
                                                    "virtual_us",
@@ -199,7 +203,9 @@ static bool is_counted(const struct options *options, const char *name) {
         if (strcmp(name, only_with_memory[i]) == 0) return options->world.has_memory;
     for (size_t i = 0; i < COUNT_OF(only_with_wipes); i++)
         if (strcmp(name, only_with_wipes[i]) == 0) return options->world.has_wipes;
-    if (options->world.has_wipes)
+    for (size_t i = 0; i < COUNT_OF(only_with_agents); i++)
+        if (strcmp(name, only_with_agents[i]) == 0) return options->world.agents == SEEDS_ALL;
+    if (options->world.has_wipes || options->world.agents == SEEDS_ALL)
         return strcmp(name, "steps") == 0 || strcmp(name, "acknowledged_writes") == 0;
     bool is_left_out = options->world.has_memory;
     for (size_t i = 0; i < COUNT_OF(also_with_memory); i++)
@@ -249,7 +255,7 @@ static uint64_t report(const struct options *options, const struct totals *total
 #define FIGURE_ROW(name) {#name, figures->name, true},
         FIGURES(FIGURE_ROW) SHARD_FIGURES(FIGURE_ROW) WITNESS_FIGURES(FIGURE_ROW)
             SEARCH_FIGURES(FIGURE_ROW) STANDALONE_FIGURES(FIGURE_ROW) MEMORY_FIGURES(FIGURE_ROW)
-                WIPE_FIGURES(FIGURE_ROW)
+                WIPE_FIGURES(FIGURE_ROW) AGENT_FIGURES(FIGURE_ROW)
 #undef FIGURE_ROW
 #define FAULT_ROW(name) {"faults: " #name, figures->faults[FAULT_##name], true},
                     FAULTS(FAULT_ROW)
@@ -281,7 +287,7 @@ static uint64_t report(const struct options *options, const struct totals *total
                                  strcmp(rows[i].name, "inline_appends") == 0 ||
                                  strcmp(rows[i].name, "unsynced_power_losses") == 0;
         is_rare |= needs_single_node && (totals->seeds < FEW_SEEDS || options->world.nodes > 1 ||
-                                         options->world.witnesses == WITNESSES_ALWAYS);
+                                         options->world.witnesses == SEEDS_ALL);
         bool may_be_none = is_rare || strcmp(rows[i].name, "undecided") == 0 ||
                            strcmp(rows[i].name, "shards_reconnected") == 0 ||
                            strcmp(rows[i].name, "ails: none") == 0;
@@ -322,7 +328,8 @@ static void complain(const struct options *options, uint64_t seed,
     if (options->world.has_sieges) printf(" --sieges");
     if (options->world.has_slow_nodes) printf(" --slow-nodes");
     if (options->world.forces_skips) printf(" --forced-skips");
-    if (options->world.witnesses == WITNESSES_ALWAYS) printf(" --witness");
+    if (options->world.witnesses == SEEDS_ALL) printf(" --witness");
+    if (options->world.agents == SEEDS_ALL) printf(" --agents");
     if (options->only != NULL) printf(" --planted %s", options->only);
     printf("\n");
 }
@@ -417,7 +424,7 @@ static void run_regressions(const struct options *options, struct totals *totals
     uint32_t count = read_regressions(options->regressions, seeds);
     for (uint32_t i = 0; i < count && !is_interrupted; i++) {
         struct options own = *options;
-        own.world.witnesses = seeds[i].has_witnesses ? WITNESSES_ALWAYS : WITNESSES_BY_SEED;
+        own.world.witnesses = seeds[i].has_witnesses ? SEEDS_ALL : SEEDS_SOME;
         (void)run_range(&own, seeds[i].seed, 1, totals);
     }
 }
@@ -468,8 +475,10 @@ static void choose_seeds_for(struct world_options *world, const struct planted_b
     world->has_sieges |= bug->needs_sieges;
     world->has_slow_nodes |= bug->needs_slow_nodes;
     world->forces_skips |= bug->needs_forced_skips;
-    if (bug->needs_witnesses) world->witnesses = WITNESSES_ALWAYS;
-    if (world->witnesses == WITNESSES_BY_SEED) world->witnesses = WITNESSES_NEVER;
+    if (bug->needs_witnesses) world->witnesses = SEEDS_ALL;
+    if (world->witnesses == SEEDS_SOME) world->witnesses = SEEDS_NONE;
+    if (bug->agent != 0) world->agents = SEEDS_ALL;
+    if (world->agents == SEEDS_SOME) world->agents = SEEDS_NONE;
 }
 
 static void plant(struct world_options *world, const struct planted_bug *bug) {
@@ -482,6 +491,7 @@ static void plant(struct world_options *world, const struct planted_bug *bug) {
     world->planted_gateway = bug->gateway;
     world->planted_restore = bug->restore;
     world->planted_memory = bug->memory;
+    world->planted_agent = bug->agent;
 }
 
 static uint64_t seeds_max_of(const struct options *options, const struct planted_bug *bug) {
@@ -558,8 +568,9 @@ static int find_planted(const struct options *options) {
         if (options->world.has_shards && wanted == 0) continue;
         if (options->world.has_search && bug->search == 0) continue;
         if (options->world.has_memory && bug->memory == 0) continue;
-        if (options->only == NULL && options->world.witnesses == WITNESSES_ALWAYS &&
-            !bug->needs_witnesses)
+        if (options->only == NULL && options->world.agents == SEEDS_ALL && bug->agent == 0)
+            continue;
+        if (options->only == NULL && options->world.witnesses == SEEDS_ALL && !bug->needs_witnesses)
             continue;
         struct options for_bug = *options;
         choose_seeds_for(&for_bug.world, bug);
@@ -620,7 +631,9 @@ static struct options options_of(int count, char **arguments) {
         } else if (strcmp(name, "--planted") == 0) {
             options.only = value_of(&i, count, arguments);
         } else if (strcmp(name, "--witness") == 0) {
-            options.world.witnesses = WITNESSES_ALWAYS;
+            options.world.witnesses = SEEDS_ALL;
+        } else if (strcmp(name, "--agents") == 0) {
+            options.world.agents = SEEDS_ALL;
         } else if (strcmp(name, "--shards") == 0) {
             options.world.has_shards = true;
         } else if (strcmp(name, "--standalone") == 0) {
@@ -659,6 +672,7 @@ static struct options options_of(int count, char **arguments) {
     if (options.world.has_wipes &&
         (options.world.has_shards || options.world.has_memory || options.world.nodes == 1))
         usage();
+    if (options.world.agents == SEEDS_ALL && !agents_are_used(&options.world)) usage();
     if (options.only == NULL) return options;
     choose_seeds_for(&options.world, planted_of(options.only));
     if (!options.find_planted) plant(&options.world, planted_of(options.only));

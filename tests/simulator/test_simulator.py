@@ -26,6 +26,7 @@ MODES = {
     "witness": Mode(["--witness"], None, 50, 0, 10),
     "search": Mode(["--search"], None, 20, 2, 10),
     "wipes": Mode(["--wipes"], None, 30, 2, 10),
+    "agents": Mode(["--agents"], None, 20, 2, 20),
     "memory": Mode(["--memory"], None, 14, 0, 10),
     "memory_shards": Mode(["--memory", "--standalone"], None, 6, 0, 10),
 }

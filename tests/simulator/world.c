@@ -8,6 +8,8 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/lua/script_commands.h"
+#include "src/replica/agent/agent.h"
+#include "tests/simulator/agents/agents.h"
 #include "tests/simulator/memory/memory.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/restores.h"
@@ -153,6 +155,9 @@ static void happen(struct world *world, struct event *event) {
     case EVENT_OPERATOR:
         members_tend(world);
         break;
+    case EVENT_AGENT:
+        agents_tick(world);
+        break;
     case EVENT_SHARD_MESSAGE:
         links_message_arrives(world, event);
         break;
@@ -179,6 +184,7 @@ static void choose_config(struct world *world) {
     config->observer = due_keys_observer();
     config->planted = world->options->planted_replica;
     config->raft.planted = world->options->planted_raft;
+    config->planted_agent = world->options->planted_agent;
     config->planted_witness = world->options->planted_witness;
     config->planted_source = world->options->planted_restore;
     config->planted_journal = world->options->planted_journal;
@@ -317,7 +323,9 @@ struct reply_value *world_look(const struct world *world, const char *words, str
  * that is short of space transfers its leadership, which a calm seed does not allow. */
 static uint64_t choose_volume_bytes(const struct world *world, uint32_t id) {
     uint64_t dice = random_mix(world->options->seed ^ 0xd15c);
-    if (world->healed || world->is_calm || world->memory != NULL || dice % 4 != 0) return 0;
+    if (world->healed || world->is_calm || world->has_single_faults || world->memory != NULL)
+        return 0;
+    if (dice % 4 != 0) return 0;
     return 16ull * world->replica_config.journal_segment_size << random_mix(dice + id) % 5;
 }
 
@@ -375,6 +383,7 @@ static void create_registry(struct world *world) {
     world->registry = command_registry_create();
     hanging_register_commands(world->registry);
     command_registry_add(world->registry, replica_family());
+    command_registry_add(world->registry, agent_family());
     command_registry_add(world->registry, &script_family);
     command_registry_add(world->registry, &function_family);
     command_registry_add(world->registry, &pausing_family);
@@ -411,6 +420,7 @@ void world_set_up(struct world *world, const struct world *first) {
     if (world->coordinator != NULL) coordinator_configure(world);
     if (world->options->has_wipes) wipes_create(world);
     faults_choose(world);
+    agents_create(world);
     if (world->options->has_memory) {
         node_memory_create(world);
     } else {
@@ -439,6 +449,7 @@ void world_tear_down(struct world *world) {
         chunk_release(world->events[i].chunk);
     memory_release(world->events);
     network_clear(world);
+    agents_destroy(world);
     crashing_destroy(world);
     replicating_destroy(world);
     searching_destroy(world);
@@ -664,7 +675,7 @@ static bool lives_with_an_ailment(struct world *world) {
     faults_heal(world, stays);
     if (!world_comes_back(world)) return false;
     if (!stays) faults_fall_ill(world);
-    return endures(world);
+    return endures(world) && agents_await_replies(world);
 }
 
 /* One disk of a healthy cluster hangs, and all clients but the workers rest until that must have
@@ -678,10 +689,12 @@ static bool lives_through_a_hang(struct world *world) {
 }
 
 static void live(struct world *world) {
-    world_run_until(world, world_between(world, 2000, 8000) * 1000, NULL);
+    uint64_t end_us = world_between(world, 2000, 8000) * 1000;
+    if (world->has_single_faults) single_faults_run(world, end_us);
+    world_run_until(world, end_us, NULL);
     if (world->options->forces_skips && !world->result->violated) crashing_await_force(world);
     if (world->result->violated) return;
-    bool has_witnesses = world->witnesses.is_used;
+    bool has_witnesses = world->witnesses.is_used && !world->has_single_faults;
     if (has_witnesses && !witness_stages_under_faults(world)) return;
     /* With an operator at work it would not be known who is to be well. */
     bool has_ailment = !world->fault_on[FAULT_members] && world->node_count > 1 &&

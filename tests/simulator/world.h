@@ -23,6 +23,7 @@
  *   due_keys.c  no key is served after the leader's clock has reached its expiry
  *   witnesses.h  seeds with witnesses: roles.c, witness_checks.c, witness_stages.c
  *   checks.c   what must hold after each step
+ *   agents/    clients that connect through the agent (agents.h)
  *   memory/    the runs in which clients fill the nodes' memory (memory.h)
  *   shards/    runs several worlds as the shards of one cluster (coordinator.h)
  *
@@ -281,6 +282,9 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(wipes_of_learners)                                                                           \
     X(wipes_while_joint)                                                                           \
     X(wipes_of_majorities) X(directories_returned) X(lost_learners_removed) X(rejoins)
+/* The same for seeds with an agent. */
+#define AGENT_FIGURES(X)                                                                           \
+    X(agent_seeds) X(agent_rounds) X(agent_moves) X(agent_failures) X(single_faults)
 struct figures {
 #define FIGURE(name) uint64_t name;
     FIGURES(FIGURE)
@@ -290,12 +294,13 @@ struct figures {
     STANDALONE_FIGURES(FIGURE)
     MEMORY_FIGURES(FIGURE)
     WIPE_FIGURES(FIGURE)
+    AGENT_FIGURES(FIGURE)
 #undef FIGURE
     uint64_t faults[FAULT_COUNT];
     uint64_t ailments[AILMENT_COUNT];
 };
 
-enum witness_choice { WITNESSES_BY_SEED, WITNESSES_ALWAYS, WITNESSES_NEVER };
+enum seed_choice { SEEDS_SOME, SEEDS_ALL, SEEDS_NONE };
 
 struct world_options {
     uint64_t seed;
@@ -308,7 +313,8 @@ struct world_options {
     uint32_t planted_gateway;               /* enum gateway_planted */
     uint32_t planted_restore;               /* enum source_planted */
     uint32_t planted_memory;                /* enum memory_planted */
-    enum witness_choice witnesses;
+    uint32_t planted_agent;                 /* enum agent_planted */
+    enum seed_choice witnesses, agents;
     bool has_memory;     /* memory/memory.h */
     bool has_search;     /* searching.c */
     bool has_wipes;      /* wipes.c */
@@ -349,6 +355,7 @@ enum event_kind {
     EVENT_SIEGE,         /* the next act of one; value: which; to: the leader; from: its rival */
     EVENT_WATCHDOG,      /* to: whose looks at its loop; value: the boot it belongs to */
     EVENT_OPERATOR,      /* looks after members */
+    EVENT_AGENT,         /* its tick */
     EVENT_SHARD_MESSAGE, /* to: a node; from: a group; chunk */
     EVENT_RESTORE,       /* the next act of those in shards/restores.h */
     EVENT_SHARD_FAULT,   /* the next fault of the links between groups */
@@ -366,7 +373,8 @@ struct event {
 
 struct connection {
     struct world *world;
-    uint32_t id, client, node;
+    uint32_t id;
+    uint32_t client, node;             /* CLIENTS_MAX and 0 stand for the agent */
     bool open;                         /* at the node; false for ever once it is gone there */
     struct session *session;           /* NULL: nothing was read yet, or not open */
     struct buffer arrived;             /* sent by the client, not yet read by the node */
@@ -374,6 +382,8 @@ struct connection {
     uint64_t to_node_us, to_client_us; /* when the last bytes arrive: it is in order */
     struct farewell *farewell;         /* jobs.c: its client has left, and waited for something */
     uint64_t probe_value;              /* pausing.c: the last acknowledged one; 0: none */
+    struct agent_channel *channel;     /* agents.c: its end of the connection, while that is open */
+    uint32_t delayed;                  /* agents.c: how many arrivals a partition holds back */
 };
 
 enum { INBOX_SHARD_MESSAGE = -2, INBOX_MEET = -3 };
@@ -578,7 +588,8 @@ struct world {
     /* Nothing happens that is a reason to elect another leader: one node that does not lead has all
      * the trouble, and whoever is busy is so for less than busy_max_us. */
     bool is_calm;
-    uint32_t scapegoat; /* that node; 0: not chosen yet */
+    bool has_single_faults; /* agents/single_faults.c, in place of the usual schedule */
+    uint32_t scapegoat;     /* that node; 0: not chosen yet */
     bool healed;
     uint32_t healings;     /* how often */
     enum ailment ailment;  /* of that node, while the others are well */
@@ -606,6 +617,7 @@ struct world {
     struct wipes *wipes;             /* NULL without --wipes */
     struct node_memory *memory;      /* NULL without --memory */
     struct filling *filling;         /* likewise */
+    struct agents *agents;           /* NULL: not in this seed */
     struct witnesses witnesses;
     struct checks *checks;
     uint64_t log_ms; /* the latest stamp of an entry that any node has ever applied */
@@ -718,6 +730,7 @@ void network_node_started(struct world *world, uint32_t id);
 void network_node_stopped(struct world *world, uint32_t id);
 
 /* faults.c */
+const char *faults_name(enum fault fault);
 void faults_choose(struct world *world);
 void faults_next(struct world *world, const struct event *event);
 void faults_end(struct world *world, const struct event *event);
@@ -727,6 +740,7 @@ void faults_heal(struct world *world, bool leaves_one);
 void faults_fall_ill(struct world *world);
 void faults_keep_down(struct world *world, uint32_t id); /* until the next healing */
 void faults_isolate(struct world *world, uint32_t id, uint64_t us);
+void faults_hang_disk(struct world *world, struct node *node);
 void faults_hang_one(struct world *world); /* a disk, until the next healing */
 void faults_flap(struct world *world, const struct event *event);
 /* There is a new leader, or a leader begins a change of the members: trouble likes such moments. */
@@ -757,11 +771,19 @@ uint64_t damage_last_durable_record(struct simulated_disk *disk);
 struct clients *clients_create(struct world *world);
 void clients_destroy(struct clients *clients);
 void clients_act(struct world *world, uint32_t client);
+struct connection *clients_connect(struct world *world, uint32_t client, uint32_t node);
+struct chunk *clients_chunk(struct bytes data);
+/* `kind` is EVENT_TO_NODE or EVENT_TO_CLIENT. Without any bytes, the connection is closed. */
+void clients_transmit(struct connection *connection, enum event_kind kind, struct bytes data);
+struct connection *clients_any_open(struct world *world); /* at some node; NULL: none is */
+/* Since when a client of the agent has waited for any reply, apart from the workers; or UINT64_MAX.
+ */
+uint64_t clients_agent_wait_began_us(const struct world *world);
 void clients_bytes_at_node(struct world *world, struct event *event);
 void clients_bytes_at_client(struct world *world, struct event *event);
 /* A connection of this node with something to read, or NULL. */
 struct connection *clients_readable(struct world *world, uint32_t node);
-void clients_output(struct world *world, struct session *session);
+void clients_output(struct session *session);
 /* Where a client is, or goes next. */
 bool clients_caches(const struct world *world, uint32_t client);
 bool clients_follows_events(const struct world *world, uint32_t client);
@@ -931,6 +953,11 @@ void evicting_age_scripts(struct world *world);
 void caching_create(struct world *world);
 void caching_destroy(struct world *world);
 void caching_begin(struct replica *replica, struct session *session); /* on a new connection */
+/* Through the agent, commands do that. Each has a reply. */
+enum { CACHING_GREETINGS = 2 };
+void caching_greet(struct buffer *out);
+void caching_run_hello(struct command_call *call);
+void caching_run_tracking(struct command_call *call);
 bool caching_has_clients(const struct world *world);
 bool caching_is_wanted(struct world *world); /* now, by chance: to raise a counter */
 uint32_t caching_raise(struct world *world, struct buffer *out);

@@ -225,7 +225,9 @@ static void note_taken(struct session *session, const struct request *request, b
         round->log.has_multi = !request->silent;
     else if (session->multi_count > count_before)
         round->log.queued += !request->silent;
-    else
+    else if (!INJECTED(session->memory.replica->config.planted_agent,
+                       AGENT_PLANTED_WRITE_AFTER_READ) ||
+             request->command == NULL || !is_plain_read(request->command))
         round->has_unlogged = true;
 }
 

@@ -101,7 +101,7 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
         *own = *options;
         own->has_restores = restores_are_wanted(options);
         own->seed = random_next(&random);
-        own->witnesses = has_witnesses ? WITNESSES_ALWAYS : WITNESSES_NEVER;
+        own->witnesses = has_witnesses ? SEEDS_ALL : SEEDS_NONE;
         if (own->nodes == 0)
             own->nodes = (coordinator->favors_jobs || has_witnesses) && group == 0
                              ? 3

@@ -19,7 +19,7 @@ fuzz_targets = [
   [handshake, ['handshake']],
   [[lua, lua_program], ['lua_bit', 'lua_json', 'lua_msgpack', 'lua_pattern', 'lua_struct']],
   [[raft, cluster_fixtures], ['journal', 'raft_message']],
-  [[replica, cluster_fixtures], ['all_keys', 'gateway', 'listening', 'psync', 'shard_catalog', 'shard_messages',
+  [[replica, cluster_fixtures], ['all_keys', 'gateway', 'listening', 'psync', 'rounds', 'shard_catalog', 'shard_messages',
     'skips', 'snapshot_packets', 'source']],
   [resp, ['reply', 'request']],
   [sentinel, ['sentinel']],

@@ -67,6 +67,7 @@ SOURCES = {
     "rdb_transcode": ["storages/snapshot/rdb_transcode.c"],
     "reply": ["resp/parse_reply.c"],
     "request": ["resp/request.c"],
+    "rounds": ["src/replica/agent/requests.c", "src/replica/agent/rounds.c", "src/replica/apply/ledgers.c"],
     "schema": ["storages/search/schema/schema.c", "storages/search/schema/schema_parse.c",
         "storages/search/schema/schema_print.c", "storages/search/schema/word_list.c",
         "storages/search/schema/extras.c"],

@@ -13,7 +13,7 @@ COMMANDS = {
     "EVALSHA of one INCR": (["EVALSHA", "SHA", "1", "counter"], "100000"),
 }
 SCRIPT = "return redis.call('incr', KEYS[1])"
-REQUESTS = 200_000
+REQUESTS = 100_000
 
 
 def cpu_us(cluster, command):

@@ -24,8 +24,9 @@ bool is_node_error(struct bytes text) {
 
 /* --- kinds of commands ------------------------------------------------------------------------ */
 
+/* For keys. WAITAOF has COMMAND_BLOCKING too, but runs on its node. */
 static bool may_block(const struct request *request) {
-    return (request->command->flags & COMMAND_BLOCKING) != 0 &&
+    return request->command->blocks_on != 0 &&
            command_may_block(request->command, request->args, request->count);
 }
 

@@ -43,6 +43,19 @@ def test_input_is_treated_as_on_a_direct_connection(shared):
         expect(exchange(shared.agent, data), exchange(shared.nodes[0], data), f"the replies to {data[:40]}")
 
 
+@pytest.mark.cluster(nodes=1, arguments=["--enabled-modules", "json,bloom,search,timeseries,vectorset"])
+def test_every_command_between_two_writes(cluster):
+    """A node decides from a command's row whether to log it. A wrong record would stop every node."""
+    agent, write = Agent(cluster), request("INCR", "n")
+    for container in cluster[0].do("COMMAND"):
+        for name, arity, *_ in container[9] or [container]:
+            words = name.split("|")
+            command = request(*words, *["x"] * (abs(arity) - len(words)))
+            for data in command, request("MULTI") + command + request("EXEC"):
+                check(exchange(agent, write + data + write).startswith(b":"), f"{data} is answered")
+    expect(agent.do("SET", "k", "v"), "+OK", "the node still serves")
+
+
 def test_large_values_and_a_pipeline_that_is_read_late(shared):
     value = "x" * 3_000_000
     with Connection(Agent(None, *tls_options(shared))) as client:

@@ -129,6 +129,8 @@ static void create_registry(struct run *run) {
 static bool runs_without_server(const struct command *command) {
     /* It succeeds only with the ID and offset of the replication stream. */
     if (strcmp(command->name, "raft|handover") == 0) return false;
+    /* They change the protocol of their connection. The simulator and fuzz_rounds.c send them. */
+    if (strncmp(command->name, "agent", 5) == 0) return false;
     return command->place == COMMAND_LOG || command->place == COMMAND_READ ||
            command_by_id(current->twins.boxes[0].registry, command->id) != NULL;
 }

@@ -321,11 +321,33 @@ struct tls_context *tls_context_create(const struct tls_settings *settings, stru
     return NULL;
 }
 
+static void free_session(void *ssl, void *session, CRYPTO_EX_DATA *data, int index, long number,
+                         void *pointer) {
+    (void)ssl, (void)data, (void)index, (void)number, (void)pointer;
+    SSL_SESSION_free(session);
+}
+
+/* Where an adopted context keeps its last session; -1 before the first such context. */
+static int session_index = -1;
+
+/* Only that of a full handshake, so that certificates are verified again when it has expired. */
+static int keep_session(SSL *ssl, SSL_SESSION *session) {
+    if (SSL_session_reused(ssl) == 1) return 0;
+    SSL_CTX *context = SSL_get_SSL_CTX(ssl);
+    SSL_SESSION_free(SSL_CTX_get_ex_data(context, session_index));
+    CHECK(SSL_CTX_set_ex_data(context, session_index, SSL_SESSION_dup(session)) == 1);
+    return 0;
+}
+
 struct tls_context *tls_context_adopt(SSL_CTX *ssl) {
     struct tls_context *context = memory_allocate_zeroed(sizeof(*context));
     context->ssl = ssl;
     SSL_CTX_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_verify(ssl, SSL_CTX_get_verify_mode(ssl), keep_rejected);
+    if (session_index < 0)
+        session_index = SSL_CTX_get_ex_new_index(0, NULL, NULL, NULL, free_session);
+    SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
+    SSL_CTX_sess_set_new_cb(ssl, keep_session);
     return context;
 }
 
@@ -388,9 +410,20 @@ struct tls *tls_create(const struct tls_context *context, int fd) {
     return tls;
 }
 
+/* A resumed session skips the check of the host. OpenSSL uses a session once, so it gets a copy. */
+static void resume_session(SSL *ssl, const char *host) {
+    SSL_SESSION *kept =
+        session_index < 0 ? NULL : SSL_CTX_get_ex_data(SSL_get_SSL_CTX(ssl), session_index);
+    if (kept == NULL || !is_named(SSL_SESSION_get0_peer(kept), host)) return;
+    SSL_SESSION *copy = SSL_SESSION_dup(kept);
+    (void)SSL_set_session(ssl, copy);
+    SSL_SESSION_free(copy);
+}
+
 struct tls *tls_dial(const struct tls_context *context, int fd, const char *host) {
     struct tls *tls = create(context, fd);
     SSL_set_connect_state(tls->ssl);
+    resume_session(tls->ssl, host);
     if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(tls->ssl), host) == 1) return tls;
     CHECK(SSL_set1_host(tls->ssl, host) == 1 && SSL_set_tlsext_host_name(tls->ssl, host) == 1);
     return tls;

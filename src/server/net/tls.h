@@ -35,7 +35,8 @@ struct tls_context;
 /* Reads the files. NULL with one line in `error`, which names the directive. */
 struct tls_context *tls_context_create(const struct tls_settings *settings,
                                        struct buffer *error) MUST_USE;
-/* For tls_dial() only. Takes over settings that the caller has loaded. */
+/* For tls_dial() on one thread. Takes over settings that the caller has loaded. Its connections
+ * resume the last session, and so share the memory of its certificates. */
 struct tls_context *tls_context_adopt(SSL_CTX *ssl);
 void tls_context_destroy(struct tls_context *context); /* NULL is allowed. */
 /* The same for another thread. */

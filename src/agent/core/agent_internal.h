@@ -71,7 +71,6 @@ enum ping_result {
     PING_LEADER,
     PING_FOLLOWER,
     PING_WITNESS,
-    PING_BUSY,        /* a script runs */
     PING_FULL,        /* it has too many clients */
     PING_UNSUPPORTED, /* an older node, cluster mode, or no Hamok */
     PING_FAILED,

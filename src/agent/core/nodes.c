@@ -33,13 +33,11 @@ static struct node_text node_text(const struct node *node) {
 /* --- The choice ------------------------------------------------------------------------------- */
 
 bool node_is_usable(const struct node *node) {
-    return (node->result <= PING_FOLLOWER || node->result == PING_BUSY) &&
-           node->failing_ms < PATIENCE_MS;
+    return node->result <= PING_FOLLOWER && node->failing_ms < PATIENCE_MS;
 }
 
 bool node_is_confirmed(const struct agent *agent, const struct node *node,
                        const struct ping *ping) {
-    if (ping->result == PING_BUSY) return node->result == PING_BUSY;
     return ping->result <= PING_FOLLOWER && strcmp(ping->cluster, agent->cluster) == 0 &&
            strcmp(ping->node, node->id) == 0;
 }
@@ -150,7 +148,7 @@ static void set_result(struct agent *agent, struct node *node, enum ping_result 
     node->is_asked = false;
     node->probe_ms = 0;
     /* The links to a node that is only full go on working. */
-    if (result <= PING_FOLLOWER || result == PING_BUSY || result == PING_FULL) node->failing_ms = 0;
+    if (result <= PING_FOLLOWER || result == PING_FULL) node->failing_ms = 0;
     node->is_fresh = node_is_usable(node);
     if (node->is_fresh || result == PING_WITNESS) node->unproven_ms = 0;
     set_problem(agent, node, node->is_fresh ? BYTES("") : problem);
@@ -189,9 +187,6 @@ static void take_identity(struct agent *agent, struct node *node, const struct p
 
 static void take_answer(struct agent *agent, struct node *node, struct bytes line) {
     struct ping ping = ping_read(line);
-    /* -BUSY names no cluster, so it counts only on a connection that has passed before. */
-    if (ping.result == PING_BUSY && !(node->probe_has_answered && node->id[0] != '\0'))
-        ping.result = PING_FAILED;
     if (ping.result <= PING_FOLLOWER)
         take_identity(agent, node, &ping);
     else if (ping.result == PING_WITNESS) /* It answers even before it has joined a cluster. */

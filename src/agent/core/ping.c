@@ -34,7 +34,6 @@ static enum ping_result result_of(struct bytes line) {
         {"+leader ", PING_LEADER},
         {"+follower ", PING_FOLLOWER},
         {"+witness ", PING_WITNESS},
-        {"-BUSY ", PING_BUSY},
         {"-ERR max number of ", PING_FULL},
         {"-NOAGENT ", PING_UNSUPPORTED},
         {"-ERR unknown command", PING_UNSUPPORTED},

@@ -6,6 +6,8 @@
 
 /* A client that half-closes does so right after its last command. */
 enum { HALF_CLOSE_MS = 500 };
+/* A node too runs the commands that it has read before it notices a reset. */
+enum { LAST_COMMANDS_BYTES_MAX = 64 * 1024 };
 
 struct agent *agent_create(const struct agent_config *config) {
     struct agent *agent = memory_allocate(sizeof(*agent));
@@ -98,16 +100,26 @@ void agent_input_ended(struct agent *agent, struct agent_channel *public) {
     session_advance(agent, session);
 }
 
+static void close_client(struct agent *agent, struct session *session) {
+    session->client->is_closed = true;
+    channel_mark_changed(agent, session->client);
+    session->may_have_timed_out |= !session->has_input_ended && session->quiet_ms >= HALF_CLOSE_MS;
+    session->has_input_ended = true;
+    if (session->may_have_timed_out ||
+        queue_bytes(&session->client->input).size > LAST_COMMANDS_BYTES_MAX)
+        session_close_client(agent, session);
+    session_advance(agent, session);
+}
+
 void agent_closed(struct agent *agent, struct agent_channel *public, const char *reason) {
     struct channel *channel = (struct channel *)public;
     struct session *session = channel->session;
+    if (session != NULL && channel->kind == CHANNEL_CLIENT) {
+        close_client(agent, session);
+        return;
+    }
     if (session != NULL) {
-        if (channel->kind == CHANNEL_LINK) {
-            link_lose(agent, session);
-        } else {
-            if (session->unread_bytes > 0) session->unread_round = session->round_number;
-            session_close_client(agent, session);
-        }
+        link_lose(agent, session);
         session_advance(agent, session);
     } else if (!channel->is_released) {
         probe_closed(agent, channel, reason);

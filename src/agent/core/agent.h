@@ -69,8 +69,8 @@ void agent_received(struct agent *agent, struct agent_channel *channel, struct b
 void agent_sent(struct agent *agent, struct agent_channel *channel, size_t size);
 /* A client sends no more, but may still read. */
 void agent_input_ended(struct agent *agent, struct agent_channel *channel);
-/* The connection has ended, has failed or could not be made. Frees the channel. `reason` is for the
- * log, and may be NULL. */
+/* The connection has ended, has failed or could not be made. The driver must forget the channel.
+ * `reason` is for the log, and may be NULL. */
 void agent_closed(struct agent *agent, struct agent_channel *channel, const char *reason);
 
 /* Finishes the rounds in flight, and closes every client. */

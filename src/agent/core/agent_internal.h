@@ -47,6 +47,7 @@ struct channel {
     struct node *node;       /* of a link or a probe; NULL once it is released */
     struct queue input, output;
     bool is_released, is_changed, is_destroyed;
+    bool is_closed; /* by the driver, while its session still runs its last commands */
     struct channel *previous, *next, *next_changed;
     struct agent_address address[]; /* one, unless it is a client's */
 };
@@ -93,7 +94,7 @@ bool members_next(struct bytes *list, struct agent_address *address);
 struct name {
     struct agent_address address;
     bool is_seed, is_member;
-    bool is_resolving, was_looked_up, has_addresses;
+    bool is_resolving, was_looked_up;
     uint32_t age_ms; /* of the last lookup */
 };
 

@@ -42,8 +42,14 @@ struct agent_channel *agent_take_changed(struct agent *agent) {
     for (struct channel *channel; (channel = agent->first_changed) != NULL;) {
         agent->first_changed = channel->next_changed;
         channel->is_changed = false;
-        if (!channel->is_destroyed) return &channel->public;
-        memory_release(channel);
+        if (channel->is_destroyed)
+            memory_release(channel);
+        else if (!channel->is_closed)
+            return &channel->public;
+        else if (channel->is_released)
+            channel_destroy(agent, channel);
+        else
+            queue_consume(&channel->output, channel_unsent(channel));
     }
     return NULL;
 }

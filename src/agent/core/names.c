@@ -2,7 +2,7 @@
 #include "base/memory.h"
 #include "src/agent/core/agent_internal.h"
 
-enum { LOOKUP_MS = 10 * 1000, URGENT_LOOKUP_MS = 1000 };
+enum { LOOKUP_MS = 5000, URGENT_LOOKUP_MS = 1000 };
 
 static struct name *find(const struct agent *agent, const struct agent_address *address) {
     for (size_t i = 0; i < NODES_MAX; i++) {
@@ -27,7 +27,6 @@ void agent_resolved(struct agent *agent, const struct agent_address *address,
         agent_log(agent, true, "Cannot resolve the host %s; trying again", address->host);
     name->is_resolving = false;
     name->was_looked_up = true;
-    name->has_addresses |= count > 0;
     name->age_ms = 0;
     if (count > 0) detach_nodes(agent, name);
     for (size_t i = 0; i < count; i++)
@@ -73,12 +72,11 @@ void names_tick(struct agent *agent) {
         struct name *name = agent->names[i];
         if (name == NULL || name->is_resolving) continue;
         add_tick(&name->age_ms);
-        bool is_urgent = agent->current == NULL || !name->has_addresses;
         if (!name->is_seed && !name->is_member) {
             detach_nodes(agent, name);
             memory_release(name);
             agent->names[i] = NULL;
-        } else if (name->age_ms >= (is_urgent ? URGENT_LOOKUP_MS : LOOKUP_MS)) {
+        } else if (name->age_ms >= (agent->current == NULL ? URGENT_LOOKUP_MS : LOOKUP_MS)) {
             look_up(agent, name);
         }
     }

@@ -31,12 +31,9 @@ static enum ping_result result_of(struct bytes line) {
         char prefix[28];
         enum ping_result result;
     } rows[] = {
-        {"+leader ", PING_LEADER},
-        {"+follower ", PING_FOLLOWER},
-        {"+witness ", PING_WITNESS},
-        {"-ERR max number of ", PING_FULL},
-        {"-NOAGENT ", PING_UNSUPPORTED},
-        {"-ERR unknown command", PING_UNSUPPORTED},
+        {"+leader ", PING_LEADER},       {"+follower ", PING_FOLLOWER},
+        {"+witness ", PING_WITNESS},     {"-ERR max number of ", PING_FULL},
+        {"-NOAGENT ", PING_UNSUPPORTED}, {"-ERR unknown command", PING_UNSUPPORTED},
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         struct bytes prefix = bytes_of_text(rows[i].prefix);

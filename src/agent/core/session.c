@@ -34,6 +34,8 @@ void session_destroy(struct agent *agent, struct session *session) {
 }
 
 void session_close_client(struct agent *agent, struct session *session) {
+    if (session->client->is_closed && session->unread_bytes > 0)
+        session->unread_round = session->round_number;
     link_end(agent, session);
     buffer_clear(&session->client->input.buffer);
     session->client->input.start = 0;

@@ -64,6 +64,13 @@ def test_large_values_and_a_pipeline_that_is_read_late(shared):
         check(all(len(client.read()) == 10_000 for _ in range(2000)), "all replies of 20 MB arrive")
 
 
+def test_commands_of_a_client_that_closes_at_once_run(shared, directory):
+    agent = Agent(shared.nodes, listen=str(directory / "agent.sock"))
+    with Connection(agent.address) as client:
+        client.socket.sendall(b"PING\r\nINCR unread\r\n" * 3)
+    await_fact(lambda: shared.nodes[0].do("GET", "unread") == "3", "all three writes run")
+
+
 def test_a_worker_that_leaves_takes_no_job(shared):
     with Connection(shared.nodes[0]) as direct:
         with Connection(shared.agent) as worker:

@@ -378,6 +378,17 @@ Test(agent, reports_a_reply_that_the_client_has_not_got) {
     EXPECT(requests, "a END 7 2|");
 }
 
+Test(agent, runs_the_last_commands_of_a_client_that_closes_without_reading) {
+    start();
+    SEND("A\nB\n");
+    agent_box_close(&box, box.client);
+    ANSWER(2, "+a\r\n", 0, .ledger = 7);
+    ANSWER(2, "+b\r\n", 0, .ledger = 7);
+    EXPECT_PART(requests, "a ROUND 2 2 B\n|a END 7 2|");
+    agent_stop(box.agent);
+    cr_expect(agent_has_stopped(box.agent));
+}
+
 Test(agent, finishes_the_round_in_flight_before_it_stops) {
     start_write(0);
     agent_stop(box.agent);

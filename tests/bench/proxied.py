@@ -53,8 +53,9 @@ def compare(options, cluster, agent, program):
 
     def run(way):
         step = contenders.CLIENTS * program.pipeline
-        result = applications.run_once(options, cluster, program if way == "direct" else through(agent, program, cpu_us),
-                                       max(1, round(rates[way] * options.run_seconds / step)) * step)
+        load = program if way == "direct" else through(agent, program, cpu_us)
+        requests = max(1, round(rates[way] * options.run_seconds / step)) * step
+        result = applications.run_once(options, cluster, load, requests)
         rates[way] = result.rate
         return result
 
@@ -76,8 +77,9 @@ def measure_agent(options, report):
         rows = [compare(options, cluster, agent, program) for program in programs]
         peak_mb = agent.rss_bytes("VmHWM") / 1e6
     report.block("agent", "Throughput through the agent, with three nodes",
-                 ["Workload", "Direct, per second", "Agent, relative", "Nodes' CPU µs, direct", "Nodes' CPU µs, agent",
-                  "Agent's CPU µs"], rows, f"The agent's resident memory peaked at {peak_mb:.1f} MB.")
+                 ["Workload", "Direct, per second", "Agent, relative", "Nodes' CPU µs, direct",
+                  "Nodes' CPU µs, agent", "Agent's CPU µs"], rows,
+                 f"The agent's resident memory peaked at {peak_mb:.1f} MB.")
 
 
 def longest_pause_s(agent, fault):

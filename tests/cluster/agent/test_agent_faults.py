@@ -11,7 +11,7 @@ from harness import admin, build, nodes, scope, sentinels
 from harness.agent import Agent, url_of
 from harness.checks import check, expect
 from harness.connection import Connection, request
-from harness.waits import wait_until
+from harness.waits import await_fact, wait_until
 
 PASSWORD = "hidden-word"
 
@@ -97,7 +97,7 @@ def test_the_agents_node_fails(fault):
             load.await_progress()
             node = agent.node(cluster.nodes)
             survive(load, getattr(cluster, fault)(node))
-            check(agent.node(cluster.nodes) is not node, "the log names another node")
+            await_fact(lambda: agent.node(cluster.nodes) is not node, "the log names another node")
             nodes.wait_until_served(cluster.nodes)
             load.await_progress()
         with Connection(agent) as client:
@@ -128,7 +128,7 @@ def test_witness_in_the_list(cluster):
         load.await_progress()
         agent.node(cluster).kill()
         load.await_progress()
-    check("it is a witness" in agent.log(), "the log says why the witness is not used")
+    await_fact(lambda: "it is a witness" in agent.log(), "the log says why the witness is not used")
 
 
 @pytest.mark.cluster(nodes=1)
@@ -140,6 +140,7 @@ def test_the_only_known_member_is_replaced(cluster):
         load.await_progress()
         new.start()
         wait_until(lambda: old.do("RAFT", "ADD", f"127.0.0.1:{port}") == 2, "RAFT ADD", [old, new])
+        load.await_progress()
         wait_until(lambda: old.do("RAFT", "REMOVE", 1) == "+OK", "RAFT REMOVE", [new])
         agent.await_log(f"Using node 127.0.0.1:{port}")
         old.kill()

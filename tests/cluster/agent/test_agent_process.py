@@ -1,5 +1,6 @@
 """`hamok agent` in front of one node: its command line, its start and stop, and who may use it."""
 import os
+import shutil
 import signal
 import socket
 import stat
@@ -140,12 +141,21 @@ def test_host_name_is_checked(shared):
     expect(Agent(None, *tls_options(shared, "localhost")).do("PING"), "+PONG", "PING with the right name")
 
 
+def test_a_renewed_ca_needs_no_restart(shared, directory):
+    ca = shutil.copy(f"{shared.tls}/client.crt", directory / "ca.crt")
+    agent = Agent(None, *[ca if word.endswith("ca.crt") else word for word in tls_options(shared)])
+    agent.await_log("certificate verify failed")
+    shutil.copy(f"{shared.tls}/ca.crt", ca)
+    agent.await_log("Using node")
+    expect(agent.do("PING"), "+PONG", "PING")
+
+
 @pytest.mark.cluster(nodes=1)
 def test_starts_before_its_cluster_and_never_changes_it(cluster):
     (node,) = cluster
     node.kill()
     agent = Agent(cluster)
-    check("Connection refused" in agent.log(), "the log says what is wrong")
+    agent.await_log("Connection refused")
     node.start()
     agent.await_log("Using node")
     expect(agent.do("INCR", "n"), 1, "INCR")

@@ -28,7 +28,6 @@ struct link_request {
     struct round_position log; /* `end` is that of its last logged command */
     uint32_t write_at;         /* a write is known to follow the reads before this offset */
     size_t read_bytes;         /* an estimate of the replies to its logged reads */
-    bool has_large_read;       /* among those */
     enum { AWAITS_NOTHING, AWAITS_OPEN, AWAITS_RESUME, AWAITS_END } awaits;
     uint32_t kept;    /* the commands before this offset have run already */
     bool ends_client; /* after the kept replies, because the connection's state is lost */

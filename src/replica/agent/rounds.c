@@ -88,7 +88,6 @@ static bool logs_read(struct replica *replica, struct session *session,
         return false;
     size_t bytes = storages_string_size(replica->storages, request->db, request->args[1]);
     bytes += (request->command->flags & COMMAND_FAST) != 0 ? SMALL_REPLY_BYTES : LARGE_REPLY_BYTES;
-    round->has_large_read |= bytes >= LARGE_REPLY_BYTES;
     round->read_bytes += bytes;
     return round->read_bytes <= AGENT_ROUND_BYTES;
 }
@@ -108,8 +107,9 @@ static bool begins_round(const struct session *session, const struct request *re
                          bool writes) {
     const struct link_request *round = &session->agent->request;
     if (round->has_unlogged && (writes || request->command->id == ID_MULTI)) return true;
-    /* As in client_memory_check_deletion(), it must not run if a large read fails. */
-    if (writes && round->has_large_read && (request->command->flags & COMMAND_DENYOOM) == 0)
+    /* A deletion that waits for a queued read also waits for a logged one. */
+    if ((round->read_bytes > 0 || round->kept > 0) &&
+        client_memory_check_deletion(session, request).kind == VERDICT_WAIT)
         return true;
     return round->consumed > 0 && runs_alone(session, request);
 }
@@ -140,7 +140,6 @@ static void finish_opening(struct replica *replica, struct session *session) {
 
 void round_begin(struct replica *replica, struct session *session) {
     struct agent_link *link = session->agent;
-    session->memory.follows_refused_read = link->follows_refused_read;
     link->request.ends_client = link->was_pinned;
     if (setup_refusal(replica) != NULL) {
         session_leave_ledger(replica, session);
@@ -273,6 +272,7 @@ static struct verdict admit(struct replica *replica, struct session *session,
     const struct command *command = request->command;
     const char *refusal = command == NULL ? NULL : agent_command_refusal(replica, command);
     if (refusal != NULL) return verdict_refuse(REASON_NOT_ALLOWED, refusal);
+    session->memory.follows_refused_read |= session->agent->follows_refused_read;
     /* A message would be delivered again after a move. Any other reply would end the round. */
     session->avoids_trials =
         session->agent->request.left > 0 || (command != NULL && command->id == ID_PUBLISH);

@@ -105,7 +105,7 @@ static void take_commands(struct replica *replica, struct session *session) {
             prefetched = prefetch_input(replica, session);
         if (!take_command(replica, session)) {
             session->input_consumed -= session->parser.consumed;
-            session_pause(replica, session);
+            if (session->agent == NULL) session_pause(replica, session);
             break;
         }
         limits.unauthenticated = !session->authenticated;
@@ -115,10 +115,9 @@ static void take_commands(struct replica *replica, struct session *session) {
 
 void session_take_in(struct replica *replica, struct session *session) {
     client_memory_begin_parsing(session);
-    if (LIKELY(session->agent == NULL))
-        take_commands(replica, session);
-    else
-        replica->callbacks->take_rounds(replica, session);
+    if (LIKELY(session->agent == NULL)) take_commands(replica, session);
+    /* That may have made it a link. */
+    if (UNLIKELY(session->agent != NULL)) replica->callbacks->take_rounds(replica, session);
     if (UNLIKELY(session->subscribing.until != 0 || session->subscribing.is_stopped))
         replica->callbacks->gateway->end_parsing(replica, session);
     if (UNLIKELY(session->departure != DEPARTURE_NONE)) session_order_departure(replica, session);

@@ -56,6 +56,7 @@ def test_logged_commands_are_a_prefix_of_their_round(three):
         (["MULTI", "DISCARD", "INCR e"], [b"+OK\r\n+OK\r\n", b":1\r\n"]),
         (["INCR f", "MULTI", "INCR f", "EXEC", "INCR f"], [b":1\r\n+OK\r\n+QUEUED\r\n*1\r\n:2\r\n:3\r\n"]),
         (["RPUSH q x", "BLPOP q 0", "INCR g"], [b":1\r\n", b"*2\r\n$1\r\nq\r\n$1\r\nx\r\n", b":1\r\n"]),
+        (["LRANGE q 0 -1", "LTRIM q 1 0", "INCR k"], [b"*0\r\n+OK\r\n:1\r\n"]),
         (["SETNX a 0", "SETNX a 0", "INCR h"], [b":0\r\n:0\r\n:1\r\n"]),
         (["EXISTS a"] * 66 + ["INCR i"], [b":1\r\n" * 66, b":1\r\n"]),
         ([b"\r\nINCR j\r\n*0\r\n"], [b":1\r\n"]),

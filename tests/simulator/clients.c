@@ -366,9 +366,13 @@ void clients_transmit(struct connection *connection, enum event_kind kind, struc
                             .chunk = data.size == 0 ? NULL : clients_chunk(data)});
 }
 
-struct connection *clients_any_open(struct world *world) {
+struct connection *clients_any_link(struct world *world) {
     const struct clients *clients = world->clients;
-    return clients->open_count == 0 ? NULL : clients->open[world_below(world, clients->open_count)];
+    size_t count = clients->open_count, first = count == 0 ? 0 : world_below(world, count);
+    for (size_t i = 0; i < count; i++)
+        if (clients->open[(first + i) % count]->channel != NULL)
+            return clients->open[(first + i) % count];
+    return NULL;
 }
 
 void clients_forget(struct world *world, struct connection *connection) {
@@ -1504,7 +1508,10 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
         disconnect(world, index);
         return;
     }
-    if (dialogue_is_error(value, "UNKNOWN")) return;
+    if (dialogue_is_error(value, "UNKNOWN")) {
+        if (client->uses_agent) lose_connection(world, index, false); /* More errors follow. */
+        return;
+    }
     struct waiting waiting = *waiting_at(client, 0);
     client->waiting_first = (client->waiting_first + 1) % client->waiting_capacity;
     client->waiting_count--;

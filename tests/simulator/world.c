@@ -692,6 +692,7 @@ static void live(struct world *world) {
     uint64_t end_us = world_between(world, 2000, 8000) * 1000;
     if (world->has_single_faults) single_faults_run(world, end_us);
     world_run_until(world, end_us, NULL);
+    agents_outlast_ledgers(world);
     if (world->options->forces_skips && !world->result->violated) crashing_await_force(world);
     if (world->result->violated) return;
     bool has_witnesses = world->witnesses.is_used && !world->has_single_faults;

@@ -775,7 +775,8 @@ struct connection *clients_connect(struct world *world, uint32_t client, uint32_
 struct chunk *clients_chunk(struct bytes data);
 /* `kind` is EVENT_TO_NODE or EVENT_TO_CLIENT. Without any bytes, the connection is closed. */
 void clients_transmit(struct connection *connection, enum event_kind kind, struct bytes data);
-struct connection *clients_any_open(struct world *world); /* at some node; NULL: none is */
+/* One that is open at the agent and at a node, or NULL. */
+struct connection *clients_any_link(struct world *world);
 /* Since when a client of the agent has waited for any reply, apart from the workers; or UINT64_MAX.
  */
 uint64_t clients_agent_wait_began_us(const struct world *world);

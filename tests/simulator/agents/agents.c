@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/agent/core/agent.h"
+#include "storages/core/ledgers/ledgers.h"
 #include "tests/simulator/dialogue.h"
 
 enum { TICKS_PER_ELECTION = 8, TICK_MIN_US = 12 * 1000 };
@@ -17,6 +18,9 @@ struct agents {
     struct agent *core;
     uint64_t tick_us;
     uint64_t awaited_us;
+    bool is_suspended;
+    const char *awaited_word; /* NULL once it is sent */
+    uint32_t receiver;        /* of that word */
     struct {
         uint64_t partitioned_until_us;
         uint64_t loads;     /* of a snapshot, at a start or later */
@@ -67,6 +71,16 @@ static void close_channel(struct agent *core, struct agent_channel *channel) {
     agent_closed(core, channel, NULL);
 }
 
+static void note_request(struct agents *agents, const struct connection *connection,
+                         struct bytes data) {
+    const char *word = agents->awaited_word;
+    if (word == NULL || connection->node == 0 ||
+        memmem(data.data, data.size, word, strlen(word)) == NULL)
+        return;
+    agents->awaited_word = NULL;
+    agents->receiver = connection->node;
+}
+
 static void serve_channels(struct world *world) {
     struct agent *core = world->agents->core;
     for (struct agent_channel *channel; (channel = agent_take_changed(core)) != NULL;) {
@@ -80,6 +94,7 @@ static void serve_channels(struct world *world) {
         }
         connection->channel = channel;
         for (struct bytes output; (output = agent_output(channel)).size > 0;) {
+            note_request(world->agents, connection, output);
             if (world_chance(world, 100)) output.size = world_between(world, 1, output.size);
             transmit(connection, output);
             agent_sent(core, channel, output.size);
@@ -97,7 +112,7 @@ void agents_receive(struct connection *connection, const struct chunk *chunk) {
     struct agents *agents = world->agents;
     if (connection->channel == NULL) return;
     struct bytes data = chunk == NULL ? (struct bytes){0} : bytes_of(chunk->data, chunk->used);
-    if (agents_are_partitioned(connection) || connection->delayed > 0) {
+    if (agents->is_suspended || agents_are_partitioned(connection) || connection->delayed > 0) {
         struct event event = {.connection = connection,
                               .chunk = chunk == NULL ? NULL : clients_chunk(data)};
         buffer_append(&agents->delayed, &event, sizeof(event));
@@ -130,6 +145,18 @@ bool agents_are_partitioned(const struct connection *connection) {
            world->now_us < world->agents->nodes[connection->node].partitioned_until_us;
 }
 
+static bool has_sent_word(struct world *world) {
+    return world->agents->awaited_word == NULL;
+}
+
+uint32_t agents_await_request(struct world *world) {
+    enum { PATIENCE_US = 200 * 1000 };
+    static const char *const words[] = {"ROUND", "POP", "POP", "EXEC"};
+    world->agents->awaited_word = words[world_below(world, COUNT_OF(words))];
+    world_run_until(world, world->now_us + PATIENCE_US, has_sent_word);
+    return world->agents->receiver;
+}
+
 static void deliver_delayed(struct agents *agents) {
     struct buffer delayed = agents->delayed;
     struct event *events = (struct event *)(void *)delayed.data;
@@ -144,10 +171,9 @@ static void deliver_delayed(struct agents *agents) {
 }
 
 /* The agent sees the reset first, and loses the replies that are on their way. */
-static void reset_connection(struct world *world) {
-    struct connection *connection = clients_any_open(world);
-    if (connection == NULL || connection->channel == NULL) return;
-    uint64_t noticed_us = world->now_us + world_paced_us(world, 1, 12);
+static void reset_connection(struct connection *connection, uint64_t delay_us) {
+    struct world *world = connection->world;
+    uint64_t noticed_us = world->now_us + delay_us;
     if (connection->to_node_us < noticed_us) connection->to_node_us = noticed_us;
     transmit(connection, (struct bytes){0});
     close_channel(world->agents->core, connection->channel);
@@ -160,7 +186,9 @@ static void disturb(struct world *world) {
         return;
     }
     if (!world->fault_on[FAULT_disconnections]) return;
-    if (world_chance(world, 500)) reset_connection(world);
+    struct connection *link = clients_any_link(world);
+    if (link != NULL && world_chance(world, 500))
+        reset_connection(link, world_paced_us(world, 1, 12));
     if (!world->has_single_faults && world_chance(world, 30))
         agents_partition(world, world_any_node(world),
                          world->now_us + world_paced_us(world, 250, 6));
@@ -168,6 +196,8 @@ static void disturb(struct world *world) {
 
 void agents_tick(struct world *world) {
     struct agents *agents = world->agents;
+    world_at(world, world->now_us + agents->tick_us, (struct event){.kind = EVENT_AGENT});
+    if (agents->is_suspended) return;
     disturb(world);
     deliver_delayed(agents);
     agent_tick(agents->core);
@@ -175,7 +205,24 @@ void agents_tick(struct world *world) {
     if (agent_refusal(agents->core) != NULL)
         world_violation(world, "the agent refuses the cluster: %s",
                         agent_refusal(agents->core)->cause);
-    world_at(world, world->now_us + agents->tick_us, (struct event){.kind = EVENT_AGENT});
+}
+
+/* The cluster stands still for most of that time, which then costs no steps. */
+void agents_outlast_ledgers(struct world *world) {
+    struct agents *agents = world->agents;
+    if (agents == NULL || world->has_single_faults || world->is_calm || !world_chance(world, 300))
+        return;
+    world_trace(world, 0, "the agent is suspended");
+    agents->is_suspended = true;
+    world_run_until(world, world->now_us + world_paced_us(world, 20, 4), NULL);
+    for (struct connection *link; (link = clients_any_link(world)) != NULL;)
+        reset_connection(link, 0);
+    world_run_until(world, world->now_us + world_paced_us(world, 500, 2), NULL);
+    world->now_us += (LEDGER_EXPIRY_MS + 1000) * 1000ull;
+    for (uint32_t id = 1; id <= world->node_count; id++)
+        world->nodes[id].held_until_us = world->now_us;
+    world_run_until(world, world->now_us + world_paced_us(world, 500, 2), NULL);
+    agents->is_suspended = false;
 }
 
 /* --- life ----------------------------------------------------------------------------------- */

@@ -14,12 +14,17 @@ bool agents_are_used(const struct world_options *options);
 void agents_create(struct world *world);
 void agents_destroy(struct world *world);
 void agents_tick(struct world *world);
+/* In some seeds, the agent loses its connections and is suspended until its ledgers have expired.
+ */
+void agents_outlast_ledgers(struct world *world);
 void agents_accept(struct connection *connection);
 /* From a client or a node. NULL: it has closed the connection. */
 void agents_receive(struct connection *connection, const struct chunk *chunk);
 /* Delays all bytes between the agent and this node until `until_us`. */
 void agents_partition(struct world *world, uint32_t node, uint64_t until_us);
 bool agents_are_partitioned(const struct connection *connection);
+/* Runs briefly until the agent sends a round of a random kind. Returns its node, or 0. */
+uint32_t agents_await_request(struct world *world);
 void agents_note_node(struct world *world, const struct node *node); /* after each iteration */
 /* For a client of the agent. `value` NULL: its connection was closed. */
 void agents_check_reply(struct world *world, uint32_t client, uint64_t sent_us,

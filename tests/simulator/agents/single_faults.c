@@ -5,7 +5,12 @@
 #include "tests/simulator/agents/agents.h"
 #include "tests/simulator/witnesses.h"
 
-enum { SMALLEST_CLUSTER = 3, FOR_EVER_US = 1000 * 1000 * 1000 };
+enum {
+    SMALLEST_CLUSTER = 3,
+    ENTRIES_IN_FLIGHT = 4,
+    REST_US = 20 * 1000,
+    FOR_EVER_US = 1000 * 1000 * 1000
+};
 
 /* In every second seed with an agent. */
 void single_faults_choose(struct world *world) {
@@ -21,6 +26,7 @@ static bool is_healthy(struct world *world) {
     uint32_t leader = world_leader(world);
     if (leader == 0 || !members_are_settled(world)) return false;
     uint64_t commit_index = raft_commit_index(replica_raft(world->nodes[leader].replica));
+    commit_index -= commit_index < ENTRIES_IN_FLIGHT ? commit_index : ENTRIES_IN_FLIGHT;
     for (uint32_t id = 1; id <= world->node_count; id++) {
         const struct node *node = &world->nodes[id];
         if (!node->exists) continue;
@@ -77,8 +83,15 @@ static void end_single_fault(struct world *world, struct node *node) {
     node_start(world, node);
 }
 
+/* Most faults hit a round in flight. Clients may rest meanwhile, so that the faulty node's late
+ * records find their ledgers at the same round. */
 static void live_through_fault(struct world *world) {
-    uint32_t id = world_chance(world, 700) ? world_leader(world) : world_any_node(world);
+    uint32_t id = agents_await_request(world);
+    world_run_until(world, world->now_us + world_below(world, 2000), NULL);
+    if (!is_healthy(world)) return;
+    if (!world->nodes[id].exists || world_chance(world, 300))
+        id = world_chance(world, 500) ? world_leader(world) : world_any_node(world);
+    if (world_chance(world, 400)) world->lull_until_us = UINT64_MAX;
     begin_single_fault(world, &world->nodes[id]);
     world_run_until(world, world->now_us + world_paced_us(world, 30, 7), NULL);
     if (world_chance(world, 500) && !agents_await_replies(world)) return;
@@ -101,8 +114,8 @@ static bool await_health(struct world *world) {
 
 void single_faults_run(struct world *world, uint64_t end_us) {
     while (await_health(world) && agents_await_replies(world) && world->now_us < end_us) {
-        world_run_until(world, world->now_us + world_paced_us(world, 500, 2), NULL);
-        if (!await_health(world)) return;
+        if (world->lull_until_us > world->now_us) world->lull_until_us = world->now_us + REST_US;
+        world_run_until(world, world->now_us + world_paced_us(world, 250, 2), NULL);
         if (world->fault_on[FAULT_members] && world_chance(world, 300))
             members_strike(world);
         else

@@ -5,6 +5,7 @@
 #include "src/replica/node_internal.h"
 #include "src/replica/remote/listening.h"
 #include "src/replica/search/search.h"
+#include "src/replica/session/client_memory.h"
 #include "storages/core/keyspace/field_schedule.h"
 #include "storages/core/keyspace/waiters.h"
 #include "storages/core/ledgers/kept_replies.h"
@@ -145,6 +146,7 @@ void replica_tick(struct replica *replica, struct replica_moment moment) {
     replica_tend_changes(replica);
     replica_pump_asking(replica, false);
     replica_tend_followers(replica);
+    client_memory_limit_kept_replies(replica);
     usage_polls_tend(replica);
     uint64_t oldest_us = replica_oldest_read_us(replica);
     if (oldest_us != UINT64_MAX && replica_is_overdue(replica, oldest_us))

@@ -2,11 +2,12 @@
  * agent's round from running twice (docs/internals/agent.md). */
 #include "src/replica/apply/apply_internal.h"
 #include "src/replica/ledger/proposals.h"
+#include "src/replica/session/client_memory.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/keyspace/waiters.h"
 #include "storages/core/ledgers/kept_replies.h"
 
-enum { EXPIRED_BY_ENTRY = 1024 };
+enum { EXPIRED_BY_ENTRY = 1024, SEARCHES_BY_ENTRY = 64 };
 
 static struct ledger_holder sender_of(const struct apply *apply,
                                       const struct command_record *record) {
@@ -23,7 +24,10 @@ static const struct command *blocked_command(struct replica *replica, const stru
                               ledger->holder.client);
 }
 
-static void begin_round(struct ledger *ledger, uint64_t round) {
+/* The previous round may still be blocked in a replay that has skipped the push which served it. */
+static void begin_round(struct replica *replica, struct ledger *ledger, uint64_t round) {
+    if (ledger->blocking_bytes > 0)
+        waiters_abandon_round(storages_waiters(replica->storages), ledger);
     ledger->round = round;
     ledger->offset = 0;
     kept_replies_reset(ledger);
@@ -31,15 +35,27 @@ static void begin_round(struct ledger *ledger, uint64_t round) {
 
 /* --- limits ----------------------------------------------------------------------------------- */
 
-/* A replay knows only the limit in the log. */
-static size_t kept_bytes_max(const struct replica *replica) {
-    enum { LEAST = 1 << 20, MOST = 256 << 20 };
-    const uint64_t shares[] = {replica->client_memory.limit.total_bytes / 4,
-                               storages_meter(replica->storages)->limit.process_bytes / 16};
-    uint64_t bytes = MOST;
-    for (size_t i = 0; i < COUNT_OF(shares); i++)
-        if (shares[i] != 0 && shares[i] < bytes) bytes = shares[i];
-    return bytes < LEAST ? LEAST : bytes;
+/* A held ledger costs its user a connection. A detached one costs nothing, so these and their
+ * blocked commands get only a small part of the smallest member's memory. */
+static bool has_too_many_detached(struct storages *storages) {
+    enum { MEMORY_SHARE = 32, UNKNOWN_MEMORY_BYTES = 1 << 30 };
+    uint64_t memory = storages_meter(storages)->limit.process_bytes;
+    return storages_ledgers(storages)->detached_bytes >
+           (memory == 0 ? UNKNOWN_MEMORY_BYTES : memory) / MEMORY_SHARE;
+}
+
+/* Removes the oldest detached ledgers of the user with the most, enough to pay for the search. */
+static void make_room(struct storages *storages) {
+    struct ledgers *ledgers = storages_ledgers(storages);
+    const struct ledger_user *user = ledgers_most_detached(ledgers);
+    struct ring *next = ledgers->detached.next;
+    for (uint64_t freed = 0, wanted = user->detached_bytes / 16; freed <= wanted;) {
+        struct ledger *ledger = (struct ledger *)next;
+        next = next->next;
+        if (ledger->user != user) continue;
+        freed += ledger_bytes(ledger);
+        waiters_remove_ledger(storages_waiters(storages), ledger);
+    }
 }
 
 void apply_tend_ledgers(struct replica *replica) {
@@ -51,30 +67,16 @@ void apply_tend_ledgers(struct replica *replica) {
         if (oldest->expires_ms > now_ms) break;
         waiters_remove_ledger(storages_waiters(storages), oldest);
     }
-    ledgers->kept_bytes_max = kept_bytes_max(replica);
-    kept_replies_trim(ledgers, now_ms);
+    for (uint32_t i = 0; i < SEARCHES_BY_ENTRY && has_too_many_detached(storages); i++)
+        make_room(storages);
+    kept_replies_expire(ledgers, now_ms);
+    client_memory_limit_kept_replies(replica);
 }
 
-/* A held ledger costs its user a connection. A detached one costs nothing, so these get only a
- * small part of the smallest member's memory. */
-static bool has_too_many_detached(const struct apply *apply, const struct ledgers *ledgers) {
-    enum { MEMORY_SHARE = 32 };
-    uint64_t share = apply->meter->limit.process_bytes / MEMORY_SHARE / sizeof(struct ledger);
-    return ledgers->detached_count > 0 &&
-           (ledgers->count >= LEDGERS_MAX || (share != 0 && ledgers->detached_count > share));
-}
-
-/* Removes the oldest detached ledgers of the user with the most, enough to pay for the search. */
-static void make_room(struct apply *apply, struct ledgers *ledgers) {
-    const struct ledger_user *user = ledgers_most_detached(ledgers);
-    struct ring *next = ledgers->detached.next;
-    for (uint32_t left = user->detached / 64 + 1; left > 0;) {
-        struct ledger *ledger = (struct ledger *)next;
-        next = next->next;
-        if (ledger->user != user) continue;
-        waiters_remove_ledger(storages_waiters(apply->replica->storages), ledger);
-        left--;
-    }
+/* A waiter has its arguments twice, and links for each key. */
+static uint32_t blocking_bytes_of(const struct command_record *record) {
+    uint64_t bytes = 2 * (uint64_t)record->size + 128 * (uint64_t)record->count;
+    return bytes < UINT32_MAX ? (uint32_t)bytes : UINT32_MAX;
 }
 
 /* --- OPEN, RESUME, END and RETURN ------------------------------------------------------------- */
@@ -93,7 +95,7 @@ static enum ledger_result open_ledger(struct apply *apply, const struct command_
                                       struct session *session) {
     struct storages *storages = apply->replica->storages;
     struct ledgers *ledgers = storages_ledgers(storages);
-    if (has_too_many_detached(apply, ledgers)) make_room(apply, ledgers);
+    if (ledgers->count >= LEDGERS_MAX && ledgers->detached_count > 0) make_room(storages);
     if (ledgers->count >= LEDGERS_MAX) return LEDGER_FULL;
     uint64_t id = apply_seed(apply) >> 2;
     while (id == 0 || ledgers_find(ledgers, id) != NULL)
@@ -108,15 +110,13 @@ static enum ledger_result resume_ledger(struct apply *apply, const struct comman
                                         struct ledger *ledger, struct session *session) {
     struct replica *replica = apply->replica;
     struct ledger_request request = ledger_request_of(record);
-    const struct command *blocked = blocked_command(replica, ledger);
-    if (request.epoch <= ledger->epoch || request.round < ledger->round ||
-        (blocked != NULL && request.round != ledger->round))
-        return LEDGER_UNKNOWN;
+    if (request.epoch <= ledger->epoch || request.round < ledger->round) return LEDGER_UNKNOWN;
     dismiss_holder(apply, record, ledger);
     ledger->epoch = request.epoch;
-    if (request.round > ledger->round) begin_round(ledger, request.round);
+    if (request.round > ledger->round) begin_round(replica, ledger, request.round);
     waiters_pass_ledger(storages_waiters(replica->storages), ledger, sender_of(apply, record));
     if (session == NULL) return LEDGER_DONE;
+    const struct command *blocked = blocked_command(replica, ledger);
     if (blocked == NULL && ledger->offset > 0 && ledger->kept.is_lost) return LEDGER_INCOMPLETE;
 
     session->ledger.id = ledger->id;
@@ -174,7 +174,7 @@ static void return_pop(struct apply *apply, const struct command_record *record,
                       INJECTED(replica->config.planted_agent, AGENT_PLANTED_RETURN_AFTER_RESUME);
     bool repeats = request.undo.size == 0 && request.round == ledger->round && ledger->is_single;
     if (may_return && (repeats || put_back(apply, ledger, &request)))
-        begin_round(ledger, ledger->round);
+        begin_round(replica, ledger, ledger->round);
 }
 
 static enum ledger_result run_record(struct apply *apply, const struct command_record *record,
@@ -216,12 +216,12 @@ static struct ledger *ledger_of(struct apply *apply, const struct command_record
     struct ledger *ledger =
         ledgers_find_holder(storages_ledgers(replica->storages), sender_of(apply, record));
     if (ledger == NULL || !ledger_is_held(ledger) || record->id == RECORD_CANCELLED ||
-        (record->user != ledger->user->number && record->user != USER_OPERATOR) ||
-        blocked_command(replica, ledger) != NULL)
+        (record->user != ledger->user->number && record->user != USER_OPERATOR))
         return NULL;
-    bool is_next = position->round == ledger->round
-                       ? position->start == ledger->offset
-                       : position->round > ledger->round && position->start == 0;
+    bool is_next =
+        position->round == ledger->round
+            ? position->start == ledger->offset && blocked_command(replica, ledger) == NULL
+            : position->round > ledger->round && position->start == 0;
     return is_next ? ledger : NULL;
 }
 
@@ -235,7 +235,7 @@ bool apply_begin_position(struct apply *apply, const struct command_record *reco
         *reply = (struct reply){.protocol = reply->protocol};
         return INJECTED(replica->config.planted_agent, AGENT_PLANTED_NO_HOLDER_CHECK);
     }
-    if (position->start == 0) begin_round(ledger, position->round);
+    if (position->start == 0) begin_round(replica, ledger, position->round);
     ledger->offset = position->end;
     ledger->is_single = position->start == 0;
     ledger->is_silent = (record->flags & RECORD_SILENT) != 0;
@@ -252,6 +252,8 @@ bool apply_begin_position(struct apply *apply, const struct command_record *reco
     kept_replies_begin(ledger, reply);
     const struct command *command = command_by_id(replica->config.registry, record->id);
     reply->is_read = command != NULL && command->place == COMMAND_READ;
+    ledger->blocking_bytes =
+        command != NULL && command->blocks_on != 0 ? blocking_bytes_of(record) : 0;
     apply->ledger = ledger;
     apply->kept_reply = record->id == RECORD_EXEC ? &apply->transaction.reply : reply;
     return true;

@@ -11,7 +11,7 @@
 #include "src/replica/session/run.h"
 #include "storages/core/delivery/delivery.h"
 #include "storages/core/keyspace/allowance.h"
-#include "storages/core/ledgers/ledgers.h"
+#include "storages/core/ledgers/kept_replies.h"
 #include "storages/core/structures/scan_memory.h"
 
 enum {
@@ -607,6 +607,17 @@ uint64_t replica_cursors_memory(const struct replica *replica) {
 
 uint64_t replica_arriving_memory(const struct replica *replica) {
     return replica->client_memory.arriving_bytes;
+}
+
+/* maxmemory-clients does not apply to them. A replay knows only the limit in the log. */
+void client_memory_limit_kept_replies(struct replica *replica) {
+    enum { LEAST = 1 << 20, MOST = 256 << 20 };
+    const uint64_t shares[] = {replica->client_memory.limit.tracked_bytes / 4,
+                               storages_meter(replica->storages)->limit.process_bytes / 16};
+    uint64_t bytes = MOST;
+    for (size_t i = 0; i < COUNT_OF(shares); i++)
+        if (shares[i] != 0 && shares[i] < bytes) bytes = shares[i];
+    kept_replies_limit(storages_ledgers(replica->storages), bytes < LEAST ? LEAST : bytes);
 }
 
 void replica_set_client_memory_limit(struct replica *replica, struct client_memory_limit limit) {

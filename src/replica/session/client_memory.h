@@ -78,5 +78,9 @@ static inline void client_memory_end_parsing(struct session *session) {
     if (UNLIKELY(client_memory_is_due(session))) client_memory_recount(session);
 }
 
+/* Updates the limit for the replies that this node keeps for agents, and drops the excess. Call
+ * it outside the apply of an entry, which may be reading them. */
+void client_memory_limit_kept_replies(struct replica *replica);
+
 /* As CLIENT NO-EVICT ON. */
 void client_memory_exempt(struct session *session);

@@ -1065,9 +1065,13 @@ void waiters_pass_ledger(struct waiters *waiters, struct ledger *ledger,
     wake(waiters, waiter);
 }
 
-void waiters_remove_ledger(struct waiters *waiters, struct ledger *ledger) {
+void waiters_abandon_round(struct waiters *waiters, const struct ledger *ledger) {
     struct waiter *waiter = find_client(waiters, ledger->holder.origin, ledger->holder.client);
     if (waiter != NULL) remove_waiter(waiters, waiter);
+}
+
+void waiters_remove_ledger(struct waiters *waiters, struct ledger *ledger) {
+    waiters_abandon_round(waiters, ledger);
     ledger_remove(ledger);
 }
 

@@ -124,7 +124,9 @@ void waiters_remove_origin(struct waiters *waiters, uint64_t origin);
 /* Gives the ledger, and its waiter if it has one, to this holder. A loan is recalled. */
 void waiters_pass_ledger(struct waiters *waiters, struct ledger *ledger,
                          struct ledger_holder holder);
-/* Removes the ledger with its waiter. */
+/* Removes the ledger's waiter, if it has one, without an answer. */
+void waiters_abandon_round(struct waiters *waiters, const struct ledger *ledger);
+/* The same, and removes the ledger. */
 void waiters_remove_ledger(struct waiters *waiters, struct ledger *ledger);
 uint32_t waiters_count(const struct waiters *waiters);
 /* The keys on which clients are blocked: anywhere in the cluster, or in XREAD on this node. */

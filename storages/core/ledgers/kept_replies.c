@@ -100,10 +100,14 @@ int64_t kept_replies_deadline_ms(const struct ledgers *ledgers) {
     return overflows ? INT64_MAX : deadline_ms;
 }
 
-void kept_replies_trim(struct ledgers *ledgers, int64_t now_ms) {
+void kept_replies_expire(struct ledgers *ledgers, int64_t now_ms) {
     while (ledgers->kept.next != NULL && kept_replies_deadline_ms(ledgers) <= now_ms)
         kept_replies_drop(ledger_at(ledgers->kept.next));
-    while (ledgers->kept_bytes > ledgers->kept_bytes_max && drop_some(ledgers)) {
+}
+
+void kept_replies_limit(struct ledgers *ledgers, size_t bytes_max) {
+    ledgers->kept_bytes_max = bytes_max;
+    while (ledgers->kept_bytes > bytes_max && drop_some(ledgers)) {
     }
 }
 

@@ -28,8 +28,10 @@ void kept_replies_end(struct ledger *ledger, const struct reply *reply, int64_t 
 /* The round has popped. Takes over `undo`, which is empty if it was too large. */
 void kept_replies_note_pop(struct ledger *ledger, struct buffer *undo);
 
-/* Drops the replies that no agent waits for any more, and others until the limit is kept. */
-void kept_replies_trim(struct ledgers *ledgers, int64_t now_ms);
+/* Sets the limit, and drops the excess. */
+void kept_replies_limit(struct ledgers *ledgers, size_t bytes_max);
+/* Drops the replies that no agent waits for any more. */
+void kept_replies_expire(struct ledgers *ledgers, int64_t now_ms);
 /* The time at which the oldest ones are dropped; INT64_MAX: there are none. */
 int64_t kept_replies_deadline_ms(const struct ledgers *ledgers);
 

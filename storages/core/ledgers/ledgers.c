@@ -84,9 +84,10 @@ struct ledger *ledgers_add(struct ledgers *ledgers, uint64_t id, uint32_t user) 
 
 static void set_expiry(struct ledger *ledger, int64_t expires_ms) {
     struct ledgers *ledgers = ledger->ledgers;
-    uint32_t step = (uint32_t)((expires_ms != 0) - !ledger_is_held(ledger));
-    ledger->user->detached += step;
-    ledgers->detached_count += step;
+    uint64_t step = (uint64_t)((expires_ms != 0) - !ledger_is_held(ledger));
+    ledger->user->detached_bytes += step * ledger_bytes(ledger);
+    ledgers->detached_bytes += step * ledger_bytes(ledger);
+    ledgers->detached_count += (uint32_t)step;
     ledger->expires_ms = expires_ms;
     ring_leave(&ledger->ring);
     ring_append(ledger_is_held(ledger) ? &ledgers->held : &ledgers->detached, &ledger->ring);
@@ -146,8 +147,9 @@ const struct ledger_user *ledgers_most_detached(const struct ledgers *ledgers) {
     const struct ledger_user *most = table_at(ledgers->users, 0);
     for (uint32_t i = 1; i < table_size(ledgers->users); i++) {
         const struct ledger_user *user = table_at(ledgers->users, i);
-        if (user->detached != most->detached ? user->detached > most->detached
-                                             : user->number > most->number)
+        if (user->detached_bytes != most->detached_bytes
+                ? user->detached_bytes > most->detached_bytes
+                : user->number > most->number)
             most = user;
     }
     return most;
@@ -167,6 +169,7 @@ static void save_ledger(const struct ledger *ledger, struct buffer *out) {
     buffer_append_u64(out, ledger->round);
     buffer_append_u64(out, ledger->changes);
     buffer_append_u32(out, ledger->offset);
+    buffer_append_u32(out, ledger->blocking_bytes);
     wire_put_u8(out, (ledger->is_single ? SAVED_SINGLE : 0) |
                          (ledger->is_silent ? SAVED_SILENT : 0) |
                          (ledger->has_popped ? SAVED_POPPED : 0));
@@ -202,12 +205,13 @@ static bool load_ledger(struct ledgers *ledgers, struct wire *wire) {
         ledgers_find_holder(ledgers, holder) != NULL || (holder.origin == 0 && expires_ms == 0))
         return false;
     struct ledger *ledger = ledgers_add(ledgers, id, user);
-    set_holder(ledger, holder);
-    set_expiry(ledger, expires_ms);
     ledger->epoch = wire_u64(wire);
     ledger->round = wire_u64(wire);
     ledger->changes = wire_u64(wire);
     ledger->offset = wire_u32(wire);
+    ledger->blocking_bytes = wire_u32(wire);
+    set_holder(ledger, holder);
+    set_expiry(ledger, expires_ms);
     uint8_t flags = wire_u8(wire);
     ledger->is_single = (flags & SAVED_SINGLE) != 0;
     ledger->is_silent = (flags & SAVED_SILENT) != 0;

@@ -15,7 +15,8 @@ enum { LEDGERS_MAX = 100 * 1000, LEDGER_EXPIRY_MS = 120 * 1000 };
 /* The totals of one user's ledgers. At a limit, the user with the most gives way. */
 struct ledger_user {
     uint32_t number;
-    uint32_t count, detached;
+    uint32_t count;
+    uint64_t detached_bytes; /* ledger_bytes() */
     size_t kept_bytes;
 };
 
@@ -45,9 +46,10 @@ struct ledger {
     uint64_t round;
     uint64_t changes; /* of the round's replies: equal counts mean equal replies */
     uint32_t offset;
-    bool is_single;  /* one record has run in the round */
-    bool is_silent;  /* the last one has no reply */
-    bool has_popped; /* the single one has removed elements, and they are not lent */
+    uint32_t blocking_bytes; /* that its last record takes if it blocks; fixed while detached */
+    bool is_single;          /* one record has run in the round */
+    bool is_silent;          /* the last one has no reply */
+    bool has_popped;         /* the single one has removed elements, and they are not lent */
     struct kept_replies kept;
 };
 
@@ -55,6 +57,7 @@ struct ledgers {
     struct table *by_id, *by_holder, *users; /* NULL until the first ledger */
     uint64_t hash_seed;
     uint32_t count, detached_count;
+    uint64_t detached_bytes;
     struct ring held, detached; /* each in the order in which they became so */
 
     /* kept_replies.c */
@@ -75,6 +78,11 @@ static inline bool ledger_is_held(const struct ledger *ledger) {
     return ledger->expires_ms == 0;
 }
 
+/* An estimate that is equal on all nodes. */
+static inline uint64_t ledger_bytes(const struct ledger *ledger) {
+    return 256 + (uint64_t)ledger->blocking_bytes;
+}
+
 /* The first of `held` or `detached`, or NULL. */
 static inline struct ledger *ledgers_first(const struct ring *ring) {
     return (struct ledger *)ring->next;
@@ -88,7 +96,7 @@ void ledger_hold(struct ledger *ledger, struct ledger_holder holder, int64_t now
 /* It expires unless it gets a holder again. No effect on a detached one. */
 void ledger_detach(struct ledger *ledger, int64_t now_ms);
 void ledgers_detach_origin(struct ledgers *ledgers, uint64_t origin, int64_t now_ms);
-/* The user with the most detached ledgers. Requires one. */
+/* The user with the most `detached_bytes`. Requires one. */
 const struct ledger_user *ledgers_most_detached(const struct ledgers *ledgers);
 
 /* --- files and digests ------------------------------------------------------------------------ */

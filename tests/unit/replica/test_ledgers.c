@@ -6,6 +6,7 @@
 #include "src/replica/ledger/proposals.h"
 #include "src/replica/node_internal.h"
 #include "storages/core/acl/users.h"
+#include "storages/core/keyspace/allowance.h"
 #include "storages/core/ledgers/kept_replies.h"
 #include "tests/unit/fixtures/replica_box.h"
 
@@ -388,6 +389,39 @@ Test(ledgers, lack_only_the_replies_that_a_snapshot_covers) {
     EXPECT(resume_on(&covered, second), ":4");
 }
 
+Test(ledgers, keep_the_error_of_a_command_that_is_skipped_after_a_crash) {
+    struct link link = open_on(leader);
+    for (uint32_t node = 1; node <= box.count; node++)
+        replica_hold(box.replicas[node], true);
+    EXPECT(round_of(&link, "INCR n"), "");
+    struct raft *raft = replica_raft(box.replicas[leader]);
+    struct entry entry;
+    cr_assert(raft_entry_at(raft, raft_commit_index(raft), &entry));
+    struct skip skip = {.position = {entry_index(entry.image), entry_hash(entry.image), 0},
+                        .decided_index = entry_index(entry.image)};
+    for (uint32_t node = 1; node <= box.count; node++) {
+        (void)skips_add(&box.replicas[node]->halt.skips, &skip);
+        replica_hold(box.replicas[node], false);
+    }
+    replica_box_run(&box, 200 * MS);
+    EXPECT(resume_on(&link, second),
+           "-ERR this command crashed the server and was skipped: not executed");
+    EXPECT(ask("EXISTS n"), ":0");
+}
+
+Test(ledgers, run_nothing_behind_a_cancelled_record) {
+    struct link link = open_on(first);
+    append(&link, "LPOP k", (struct command_record){.position = next_position(&link)});
+    struct batch *open = box.replicas[first]->proposer.open;
+    store_u16(open->image + ENTRY_HEADER_SIZE + 4, RECORD_CANCELLED);
+    send_next(&link, "INCR n");
+    EXPECT(replies_of(link.client), "");
+    cr_expect(is_closed(link.client));
+    EXPECT(resume_on(&link, second), "");
+    cr_expect_eq(link.offset, 0);
+    EXPECT(ask("EXISTS n"), ":0");
+}
+
 /* --- limits ----------------------------------------------------------------------------------- */
 
 Test(ledgers, expire_without_a_holder) {
@@ -457,10 +491,33 @@ Test(ledgers, of_the_user_with_the_most_give_way_at_the_limit) {
                 ledger_remove(ledgers_find(ledgers_on(node), id));
 }
 
+Test(ledgers, limit_the_memory_of_detached_blocked_commands) {
+    enum { MEMBER_BYTES = 1 << 20, KEY_BYTES = 4000, LINKS = 8 };
+    uint32_t user = add_user();
+    struct link modest = open_on(first);
+    EXPECT(round_of(&modest, "BLPOP k 0"), "");
+    disconnect(modest.client);
+    replica_box_run(&box, 200 * MS);
+    for (uint32_t node = 1; node <= box.count; node++)
+        storages_meter(replica_storages(box.replicas[node]))->limit.process_bytes = MEMBER_BYTES;
+    char line[KEY_BYTES + 16];
+    (void)snprintf(line, sizeof(line), "BLPOP %0*d 0", KEY_BYTES, 0);
+    for (int i = 0; i < LINKS; i++) {
+        struct link greedy = open_as(first, user);
+        EXPECT(round_of(&greedy, line), "");
+        disconnect(greedy.client);
+        run();
+    }
+    EXPECT(ask("RPUSH k a"), ":1");
+    cr_expect_leq(waiters_count(storages_waiters(replica_storages(box.replicas[leader]))),
+                  1 + MEMBER_BYTES / 32 / (2 * KEY_BYTES));
+    EXPECT(resume_on(&modest, second), "*2 $1 k $1 a");
+}
+
 Test(ledgers, drop_the_replies_of_the_largest_user_at_the_limit) {
     enum { LIMIT = 1 << 20 };
     replica_set_client_memory_limit(box.replicas[second],
-                                    (struct client_memory_limit){.total_bytes = 4 * LIMIT});
+                                    (struct client_memory_limit){.tracked_bytes = 4 * LIMIT});
     uint32_t user = add_user();
     EXPECT(ask("SETRANGE small 300000 x\r\nSETRANGE large 600000 x"), ":300001 :600001");
     struct link modest = open_on(first), large = open_on(first);
@@ -476,6 +533,12 @@ Test(ledgers, drop_the_replies_of_the_largest_user_at_the_limit) {
     EXPECT(resume_on(&modest, second), ":1");
     cr_expect_eq(resume_with(&large, connect_to(second)), LEDGER_INCOMPLETE);
     cr_expect_eq(resume_on(&large, leader)[0], '$');
+
+    cr_assert_gt(ledgers_on(leader)->kept_bytes, LIMIT);
+    replica_set_client_memory_limit(box.replicas[leader],
+                                    (struct client_memory_limit){.tracked_bytes = LIMIT});
+    replica_box_run(&box, 200 * MS);
+    cr_expect_leq(ledgers_on(leader)->kept_bytes, LIMIT, "a node that fills needs no entry");
 }
 
 /* --- blocking commands and pops --------------------------------------------------------------- */
@@ -513,6 +576,15 @@ Test(ledgers, serve_no_client_without_a_holder) {
     EXPECT(ask("RPUSH k a\r\n" LIST), ":1 *1 $1 a");
     EXPECT(resume_on(&link, second), POPPED("a"));
     EXPECT(ask(LIST), "*0");
+}
+
+/* An export that omits a push replays such a log. */
+Test(ledgers, run_a_later_round_although_the_last_one_is_still_blocked) {
+    struct link link = open_on(first);
+    EXPECT(round_of(&link, "BLPOP k 0"), "");
+    session_pop_parked(replica_of(link.client), link.client->session);
+    EXPECT(round_of(&link, "RPUSH k a"), ":1");
+    EXPECT(ask(LIST), "*1 $1 a");
 }
 
 Test(ledgers, take_over_an_open_loan) {

@@ -23,7 +23,11 @@ def setups(options):
 
 def run_once(create, faults):
     with scope.opened(), create() as setup:
-        names = [name for name in push_pop.available() if name != "redis-py-url" or not setup.settings["sentinels"]]
+        names = push_pop.available()
+        if not setup.hides_faults:
+            names.remove("celery-alone")
+        if setup.settings["sentinels"]:
+            names.remove("redis-py-url")
         try:
             return push_pop.run(setup, names, faults, INTERVAL_S, STALL_S)
         except pytest.skip.Exception as reason:

@@ -41,6 +41,8 @@ LIBRARIES = {
     "bullmq": Library("BullMQ {}", "mjs", interval=0.02, recovery_seconds=90),  # It repeats stalled jobs.
     "sidekiq": Library("Sidekiq {}", "rb", has_worker=True, interval=0.005),
     "celery": Library("Celery {}", "py", has_worker=True, interval=0.02),
+    # A worker with subscriptions starts again when the agent closes them.
+    "celery-alone": Library("Celery {} without subscriptions", "py", has_worker=True, interval=0.02),
 }
 
 
@@ -175,27 +177,38 @@ def run(setup, names, faults, interval=0, stall_seconds=PATIENCE_SECONDS):
 
 
 class Cluster(sentinels.Cluster):
+    """The node that the clients use is made the leader, so that each fault hits both roles."""
     hides_faults = False
 
+    def __init__(self, program, **options):
+        super().__init__(program, network=True, **options)
+
     def settle(self):
+        def leads():
+            if self.settled_leader() is node:
+                return True
+            with Connection(node) as operator:
+                operator.do("RAFT", "TRANSFER", operator.info("raft_node_id"))
+            return False
+
         nodes.wait_until_served(self.nodes)
-        return self.settled_leader()
+        node = self.used_node()
+        wait_until(leads, "the clients' node leads", self.nodes)
+        return node
 
     def replace(self, node):
         nodes.leader([other for other in self.nodes if other is not node])
 
 
 class BehindBalancer(Cluster):
-    """A load balancer sends new connections to one node, which is made the leader. If that fails, it takes the next."""
+    """A load balancer sends new connections to one node. If that fails, it takes the next."""
 
     def __init__(self, program, **options):
-        super().__init__(program, network=True, **options)
+        super().__init__(program, **options)
         self.chosen, self.settings = self.nodes[0], {"port": nodes.free_port([]), "sentinels": []}
         self.network.add(self.settings["port"], lambda: self.chosen)
 
-    def settle(self):
-        while super().settle() is not self.chosen:
-            self.chosen.do("RAFT", "TRANSFER", Connection(self.chosen).info("raft_node_id"))
+    def used_node(self):
         return self.chosen
 
     def replace(self, node):
@@ -206,8 +219,8 @@ class BehindBalancer(Cluster):
 class BehindAgent(Cluster):
     hides_faults = True
 
-    def __init__(self, program, **options):
-        super().__init__(program, network=True, **options)
+    def used_node(self):
+        return self.agent.node(self.nodes)
 
     def __enter__(self):
         super().__enter__()

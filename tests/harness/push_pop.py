@@ -38,7 +38,7 @@ LIBRARIES = {
     "ioredis-6": Library("ioredis {}", "mjs"),
     "redis-6": Library("node-redis {}", "mjs"),
     "go-redis": Library("go-redis {}", "go"),
-    "bullmq": Library("BullMQ {}", "mjs", interval=0.02, recovery_seconds=90),  # It repeats stalled jobs.
+    "bullmq": Library("BullMQ {}", "mjs", interval=0.01, recovery_seconds=90),  # It repeats stalled jobs.
     "sidekiq": Library("Sidekiq {}", "rb", has_worker=True, interval=0.005),
     "celery": Library("Celery {}", "py", has_worker=True, interval=0.02),
     # A worker with subscriptions starts again when the agent closes them.
@@ -140,6 +140,9 @@ def held_locks(leader):
 
 
 def outcome(client, leader):
+    """The plain clients push faster than they pop. With an empty queue, a push would serve a waiting pop, and a resent
+    push would make up for the lost pop."""
+    client.lines["done"] += sentinels.ask(leader, f"LPOP {client.name} {1 << 30}") or []
     client.drain()
     done = client.lines["done"]
     lost = held_locks(leader) if client.name == "redis-py-lock" else len(client.missing())

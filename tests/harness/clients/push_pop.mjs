@@ -34,7 +34,7 @@ async function consume(pop) {
 
 async function runIoredis({ Redis }) {
   const [producer, consumer] = [0, 1].map(() => new Redis(ioredisOptions).on("error", ignore));
-  produce((number) => producer.rpush(library, number));
+  for (let i = 0; i < 3; i++) produce((number) => producer.rpush(library, number));
   consume(async () => (await consumer.blpop(library, 1))?.[1]);
 }
 
@@ -43,7 +43,7 @@ async function runNodeRedis({ createClient, createSentinel }) {
     : createClient({ url: `redis://${host}:${port}` });
   const [producer, consumer] = [create(), create()];
   await Promise.all([producer, consumer].map((client) => client.on("error", ignore).connect()));
-  produce((number) => producer.rPush(library, number));
+  for (let i = 0; i < 3; i++) produce((number) => producer.rPush(library, number));
   consume(async () => (await consumer.blPop(library, 1))?.element);
 }
 
@@ -57,5 +57,4 @@ async function runBullmq({ Queue, Worker }) {
 const manifest = readFileSync(new URL(`node_modules/${library}/package.json`, import.meta.url));
 console.log(`version ${JSON.parse(manifest).version}`);
 const run = { "ioredis-6": runIoredis, "redis-6": runNodeRedis, bullmq: runBullmq }[library];
-const exported = await import(library);
-await Promise.all([run(exported), run(exported)]);
+await run(await import(library));

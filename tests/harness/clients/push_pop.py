@@ -1,4 +1,5 @@
 """redis-py and Celery with their defaults: they push numbers and pop them again. See README.md."""
+import functools
 import itertools
 import json
 import logging
@@ -64,9 +65,11 @@ def run_redis_py():
 
     say("version", redis.__version__)
     client = connect()
-    loops = [(produce, lambda number: client.rpush(KEY, number)), (consume, client)]
-    for loop, argument in 2 * ([(produce, lock_and_release)] if KEY == "redis-py-lock" else loops):
-        threading.Thread(target=loop, args=[argument]).start()
+    push = lock_and_release if KEY == "redis-py-lock" else functools.partial(client.rpush, KEY)
+    for _ in range(3):
+        threading.Thread(target=produce, args=[push]).start()
+    if push is not lock_and_release:
+        consume(client)
 
 
 class Errors(logging.Handler):

@@ -68,10 +68,10 @@ func main() {
 	}
 	fmt.Println("version", redis.Version())
 	client := connect()
-	for range 2 {
+	for range 3 {
 		go produce(client)
-		go consume(client)
 	}
+	go consume(client)
 	io.Copy(io.Discard, os.Stdin)
 	stopped.Store(true)
 	select {}

@@ -92,6 +92,12 @@ class Client:
             process.wait()
         self.processes = []
 
+    def restart(self):
+        self.lines["error"].append("it has stalled")
+        self.kill()
+        self.start()
+        stalled([self])
+
     def progress(self):
         with open(self.path, "rb") as file:
             file.seek(self.offset)
@@ -142,8 +148,13 @@ def held_locks(leader):
 def outcome(client, leader):
     """The plain clients push faster than they pop. With an empty queue, a push would serve a waiting pop, and a resent
     push would make up for the lost pop."""
-    client.lines["done"] += sentinels.ask(leader, f"LPOP {client.name} {1 << 30}") or []
+    if not client.library.has_worker:
+        client.lines["done"] += sentinels.ask(leader, f"LPOP {client.name} {1 << 30}") or []
     client.drain()
+    if client.name == "celery" and sentinels.ask(leader, "LLEN celery") > 0:  # Its worker can hang at any time.
+        client.restart()
+        client.stop_pushing()
+        client.drain()
     done = client.lines["done"]
     lost = held_locks(leader) if client.name == "redis-py-lock" else len(client.missing())
     version = ".".join(client.lines["version"][0].split(".")[:2])
@@ -155,9 +166,7 @@ def run(setup, names, faults, interval=0, stall_seconds=PATIENCE_SECONDS):
     restarted, which counts as an error. Returns the Outcome of each library."""
     def restart_stalled():
         for client in stalled(clients, stall_seconds):
-            client.lines["error"].append("it has stalled")
-            client.kill()
-            client.start()
+            client.restart()
 
     setup.settle()
     clients = [Client(name, setup.settings, interval) for name in names]

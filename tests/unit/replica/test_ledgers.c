@@ -284,6 +284,33 @@ Test(ledgers, run_only_the_next_record) {
     }
 }
 
+Test(ledgers, reject_a_position_where_none_belongs) {
+    const uint16_t get = command_find(box.registry, BYTES("get"))->id;
+    const struct round_position valid = {.round = 1, .end = 10};
+    const struct {
+        struct command_record fields;
+        bool is_valid;
+    } cases[] = {
+        {{.id = get, .position = valid}, true},
+        {{.id = get}, false},
+        {{.id = get, .position = {.round = 1, .start = 10, .end = 10}}, false},
+        {{.id = get, .position = {.round = 1, .end = 10, .queued = 1}}, false},
+        {{.id = get, .flags = RECORD_IN_GROUP, .position = valid}, false},
+        {{.id = ID_WATCH, .position = valid}, false},
+        {{.id = RECORD_LEDGER_END}, false},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct command_record fields = cases[i].fields;
+        fields.flags |= 2;
+        fields.count = 1;
+        struct batch *batch = batch_create_apart(0);
+        batch_append(batch, &fields, &BYTES("key"), NULL);
+        cr_expect_eq(batch_validate(batch_body(batch), 1, box.registry) == ERROR_NONE,
+                     cases[i].is_valid, "case %zu", i);
+        batch_destroy(batch);
+    }
+}
+
 Test(ledgers, skip_the_records_of_a_node_that_was_frozen) {
     struct link moved = open_on(first), ended = open_on(first);
     struct box_client *frozen[] = {moved.client, ended.client};

@@ -1626,6 +1626,9 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
     case WAITING_EXEC:
         if (dialogue_certainly_not(value)) {
             fail_attempt(world, waiting.operation, OUTCOME_NEVER);
+        } else if (clients->records[waiting.operation].attempts > 0 && !world->healed &&
+                   world_chance(world, 150)) {
+            fail_attempt(world, waiting.operation, OUTCOME_UNKNOWN); /* It has just timed out. */
         } else {
             world->result->figures.resends_answered +=
                 clients->records[waiting.operation].attempts > 1;

@@ -1473,6 +1473,13 @@ static bool take_split(struct world *world, size_t first, const struct reply_val
     return true;
 }
 
+/* A guest's user may be deleted, and only one node has the reply to a transaction with a search. */
+static bool may_lose_agent(struct client *client) {
+    for (uint32_t i = 0; i < client->waiting_count; i++)
+        if (waiting_at(client, i)->what == WAITING_SEARCH) return true;
+    return client->is_guest;
+}
+
 static void take_reply(struct world *world, uint32_t index, const struct reply_value *value) {
     struct clients *clients = world->clients;
     struct client *client = &clients->at[index];
@@ -1501,7 +1508,7 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
     }
     if (standalone_has_client(world, index))
         standalone_errors_check(world, client->connection, waiting_at(client, 0)->sent_us, value);
-    if (client->uses_agent && !client->is_guest)
+    if (client->uses_agent && !may_lose_agent(client))
         agents_check_reply(world, index, waiting_at(client, 0)->sent_us, value);
     /* The connection ends now, except after a command that has run for some of its keys. */
     if (dialogue_is_error(value, "UNKNOWN this command was executed for only")) {
@@ -1676,7 +1683,7 @@ void clients_bytes_at_client(struct world *world, struct event *event) {
         agents_receive(connection, event->chunk);
     } else if (client->connection == connection) {
         if (event->chunk == NULL) {
-            if (client->uses_agent && !client->is_guest) /* whose user may be deleted */
+            if (client->uses_agent && !may_lose_agent(client))
                 agents_check_reply(world, connection->client, client->asked_us, NULL);
             world_trace(world, connection->id, "c%u: n%u has closed", connection->client,
                         connection->node);

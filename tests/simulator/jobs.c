@@ -504,7 +504,9 @@ void jobs_judge(struct world *world) {
                             token->seen, most);
             return;
         }
-        missing += token->is_pushed && !token->passes && token->seen == 0;
+        if (!token->is_pushed || token->passes || token->seen > 0) continue;
+        missing++;
+        if (world->options->trace) printf("token %u is missing\n", i);
     }
     world->result->figures.jobs_lost += missing;
     if (missing <= excused || (world->memory != NULL && filling_evicts_any_key(world))) return;

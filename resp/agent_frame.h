@@ -35,6 +35,7 @@ enum agent_flag {
     AGENT_NEEDS_LOGIN = 1 << 6,
     AGENT_PINNED = 1 << 7, /* it receives messages, which a move would lose */
     AGENT_CACHES = 1 << 8, /* it receives invalidations in RESP3 */
+    AGENT_POPPED = 1 << 9, /* END can put back what the round has popped, until the next one */
 };
 
 /* The parts before AGENT_MEMBERS are commands. RESUME carries them in this order. */

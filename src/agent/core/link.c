@@ -196,7 +196,8 @@ static void take_trailer(struct agent *agent, struct session *session,
     take_state(agent, session, frame);
     note_progress(session);
     finish_move(agent, session);
-    if (has_lost_messages) session_close_client(agent, session);
+    bool has_unread_pop = session->client->is_closed && (frame->flags & AGENT_POPPED) != 0;
+    if (has_lost_messages || has_unread_pop) session_close_client(agent, session);
 }
 
 /* The node refuses the client's state, or does not know whether a repeated round has run. */

@@ -7,6 +7,7 @@
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/reply_mode.h"
+#include "storages/core/ledgers/ledgers.h"
 #include "storages/record/record.h"
 
 enum {
@@ -213,6 +214,10 @@ void round_end(struct replica *replica, struct session *session) {
     if (round->awaits == AWAITS_OPEN) finish_opening(replica, session);
     if (!holds_ledger(session)) session->ledger.id = 0;
     if (round->ends_client) round->flags |= AGENT_CLOSE;
+    const struct ledger *ledger =
+        ledgers_find(storages_ledgers(replica->storages), session->ledger.id);
+    if (ledger != NULL && ledger->has_popped && ledger->round == link->round)
+        round->flags |= AGENT_POPPED;
 }
 
 /* --- a command -------------------------------------------------------------------------------- */

@@ -389,6 +389,14 @@ Test(agent, runs_the_last_commands_of_a_client_that_closes_without_reading) {
     cr_expect(agent_has_stopped(box.agent));
 }
 
+Test(agent, stops_at_a_pop_of_a_client_that_has_closed) {
+    start();
+    SEND("A\nB\n");
+    agent_box_close(&box, box.client);
+    ANSWER(2, "+job\r\n", AGENT_POPPED, .ledger = 7);
+    EXPECT(requests, "a RESUME 0 0 1 0|a ROUND 1 4 A\nB\n|a END 7 1|");
+}
+
 Test(agent, finishes_the_round_in_flight_before_it_stops) {
     start_write(0);
     agent_stop(box.agent);

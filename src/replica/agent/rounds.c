@@ -47,8 +47,9 @@ static bool is_write(const struct replica *replica, const struct session *sessio
            has_substitute(command);
 }
 
+/* command_record_validate() must accept all of these. */
 static bool is_plain_read(const struct command *command) {
-    const uint64_t special = COMMAND_BLOCKING | COMMAND_MAY_BE_DEFERRED;
+    const uint64_t special = COMMAND_BLOCKING | COMMAND_MAY_BE_DEFERRED | COMMAND_NO_MULTI;
     return command->place == COMMAND_READ && command->keys.first != 0 && !command->is_of_node &&
            !command->waits && (command->flags & (COMMAND_READONLY | special)) == COMMAND_READONLY;
 }

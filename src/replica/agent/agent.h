@@ -2,7 +2,7 @@
  *
  * After AGENT RESUME a session is a *link*. Its commands arrive in rounds, and its output leaves in
  * frames (resp/agent_frame.h). The agent moves to another node if a link ends without AGENT_CLOSE,
- * so session_leave_ledger() takes the place of every error that concerns only this node. */
+ * so session_leave_node() takes the place of every error that concerns only this node. */
 #pragma once
 
 #include "src/replica/state/session.h"

@@ -76,7 +76,7 @@ static void check_last_reply(struct replica *replica, struct session *session) {
     bool has_failed = bytes_begin_with(reply, BYTES("-"));
     link->request.has_local_reply = false;
     if (has_failed && is_node_error(bytes_slice(reply, 1, SIZE_MAX)))
-        session_leave_ledger(replica, session);
+        session_leave_node(replica, session);
     if (link->phase != LINK_REPLAY) return;
     if (has_failed && !session->in_multi) session_end(session, SESSION_ENDS_AFTER_OUTPUT);
     session->output.size -= unframed_output(session).size;

@@ -137,14 +137,14 @@ static void finish_opening(struct replica *replica, struct session *session) {
     else if (session->ledger.id == 0 && replica_obstacle(replica) == OBSTACLE_NO_ROOM)
         session->agent->write_refusal = replica_no_room_text(replica);
     else if (session->ledger.id == 0)
-        session_leave_ledger(replica, session);
+        session_leave_node(replica, session);
 }
 
 void round_begin(struct replica *replica, struct session *session) {
     struct agent_link *link = session->agent;
     link->request.ends_client = link->was_pinned;
     if (setup_refusal(replica) != NULL) {
-        session_leave_ledger(replica, session);
+        session_leave_node(replica, session);
     } else if (link->resumed_id != 0 && session->authenticated) {
         link->request.awaits = AWAITS_RESUME;
         session_await_record(replica, session);
@@ -171,7 +171,7 @@ static void finish_resuming(struct replica *replica, struct session *session) {
     round->flags |= result == LEDGER_INCOMPLETE ? AGENT_NOT_KEPT : AGENT_NO_LEDGER;
     cut(round);
     if (result == LEDGER_INCOMPLETE) session_end(session, SESSION_ENDS_AFTER_OUTPUT);
-    if (result == LEDGER_PENDING) session_leave_ledger(replica, session);
+    if (result == LEDGER_PENDING) session_leave_node(replica, session);
 }
 
 bool round_is_ready(struct replica *replica, struct session *session) {
@@ -194,7 +194,7 @@ void end_begin(struct replica *replica, struct session *session, uint64_t id,
 
 void end_finish(struct replica *replica, struct session *session) {
     if (session->agent->request.awaits != AWAITS_END) return;
-    if (session->ledger.result == LEDGER_PENDING) session_leave_ledger(replica, session);
+    if (session->ledger.result == LEDGER_PENDING) session_leave_node(replica, session);
     if (session->ledger.result == LEDGER_INCOMPLETE)
         session->agent->request.flags |= AGENT_NOT_KEPT;
 }
@@ -337,7 +337,7 @@ bool round_take(struct replica *replica, struct session *session, struct request
         return is_long && round->consumed > 0 && cut(round);
     }
     if (verdict.kind == VERDICT_REFUSE && concerns_node(replica, verdict)) {
-        session_leave_ledger(replica, session);
+        session_leave_node(replica, session);
         return cut(round);
     }
     if (verdict.kind == VERDICT_RUN && request->command != NULL)

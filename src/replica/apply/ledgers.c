@@ -88,7 +88,7 @@ static void dismiss_holder(struct apply *apply, const struct command_record *rec
     if (ledger->holder.origin != replica->proposer.origin || is_from_holder(apply, record, ledger))
         return;
     struct session *holder = replica_find_session(replica, ledger->holder.client);
-    if (holder != NULL && holder->ledger.id == ledger->id) session_leave_ledger(replica, holder);
+    if (holder != NULL && holder->ledger.id == ledger->id) session_leave_node(replica, holder);
 }
 
 static enum ledger_result open_ledger(struct apply *apply, const struct command_record *record,
@@ -231,7 +231,7 @@ bool apply_begin_position(struct apply *apply, const struct command_record *reco
     const struct round_position *position = &record->position;
     struct ledger *ledger = ledger_of(apply, record);
     if (ledger == NULL) {
-        if (session != NULL) session_leave_ledger(replica, session);
+        if (session != NULL) session_leave_node(replica, session);
         *reply = (struct reply){.protocol = reply->protocol};
         return INJECTED(replica->config.planted_agent, AGENT_PLANTED_NO_HOLDER_CHECK);
     }

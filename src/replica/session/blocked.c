@@ -45,7 +45,7 @@ void session_resume_parked(struct replica *replica, struct session *session,
 
 void replica_withhold_reply(struct replica *replica, uint64_t client) {
     struct session *session = replica_find_session(replica, client);
-    if (session != NULL) session_leave_ledger(replica, session);
+    if (session != NULL) session_leave_node(replica, session);
     ledger_propose_return(replica, client);
 }
 
@@ -130,8 +130,7 @@ void replica_note_loan(struct replica *replica, const struct letter *letter) {
                                     .user = RECORD_OF_NOBODY};
     batch_append(replica_open_batch(replica), &fields, NULL, NULL);
     if (takes) session->loan = fields.client;
-    if (!takes && session != NULL && session->ledger.may_hold)
-        session_leave_ledger(replica, session);
+    if (!takes && session != NULL && session->ledger.may_hold) session_leave_node(replica, session);
 }
 
 bool replica_answer_lent(struct replica *replica, uint64_t client, uint64_t loan) {
@@ -177,7 +176,7 @@ static bool proposals_may_take(const struct replica *replica, uint64_t loan) {
 static void release(struct replica *replica, struct session *session, const char *error,
                     bool ends) {
     forget_loan(session);
-    if (session->ledger.may_hold && !session->follows) session_leave_ledger(replica, session);
+    if (session->ledger.may_hold && !session->follows) session_leave_node(replica, session);
     bool silent = reply_queue_first(&session->queue)->silent;
     struct reply reply = {.out = silent ? NULL : &session->output,
                           .protocol = session->protocol,

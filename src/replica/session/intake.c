@@ -22,7 +22,8 @@
 #include "storages/generic/populate.h"
 
 static bool take_command(struct replica *replica, struct session *session);
-static bool route(struct replica *replica, struct session *session, const struct request *request);
+static inline __attribute__((always_inline)) bool
+route(struct replica *replica, struct session *session, const struct request *request);
 static bool take_session_command(struct replica *replica, struct session *session,
                                  const struct request *request);
 static void take_local(struct replica *replica, struct session *session,
@@ -165,8 +166,10 @@ static inline void count_command(struct session *session, struct request *reques
     session->commands_processed++;
 }
 
-static inline bool take_admitted(struct replica *replica, struct session *session,
-                                 struct request *request, struct verdict verdict) {
+static inline __attribute__((always_inline)) bool take_admitted(struct replica *replica,
+                                                                struct session *session,
+                                                                struct request *request,
+                                                                struct verdict verdict) {
     uint8_t reply_mode = session->reply_mode;
     count_command(session, request);
     if (UNLIKELY(request->command == NULL)) {
@@ -223,7 +226,8 @@ enum command_place session_place_of(const struct replica *replica, const struct 
 }
 
 /* Returns false as take_session_command() does. */
-static bool route(struct replica *replica, struct session *session, const struct request *request) {
+static inline bool route(struct replica *replica, struct session *session,
+                         const struct request *request) {
     const struct command *command = request->command;
     if (UNLIKELY(session->is_standalone) &&
         replica->callbacks->gateway->take(replica, session, request))

@@ -148,7 +148,7 @@ void replica_order_departures(struct replica *replica) {
     session_list_clear(&replica->departing);
 }
 
-void session_leave_ledger(struct replica *replica, struct session *session) {
+void session_leave_node(struct replica *replica, struct session *session) {
     session_end(session, SESSION_ENDS_NOW);
     session_mark_dirty(replica, session);
 }

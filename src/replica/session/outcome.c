@@ -29,7 +29,7 @@ static void tell_unknown(struct replica *replica, struct session *session, const
     session_cancel_unsealed(replica, session);
     session_clear_pending(replica, session);
     if (session->agent != NULL) {
-        session_leave_ledger(replica, session);
+        session_leave_node(replica, session);
         return;
     }
     struct reply reply = {.out = &session->output,

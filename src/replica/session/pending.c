@@ -186,7 +186,7 @@ static void write_reply(struct replica *replica, struct session *session,
                         const struct pending *first) {
     if (UNLIKELY(session->agent != NULL) && first->kind != PENDING_REPLY &&
         (first->kind != PENDING_NO_ROOM || replica_is_full_alone(replica))) {
-        session_leave_ledger(replica, session);
+        session_leave_node(replica, session);
         return;
     }
     session_mark_dirty(replica, session);

@@ -355,7 +355,7 @@ void session_resume_parked(struct replica *replica, struct session *session,
  */
 void replica_withhold_reply(struct replica *replica, uint64_t client);
 /* Closes an agent's connection without another reply. The agent then resumes its ledger. */
-void session_leave_ledger(struct replica *replica, struct session *session);
+void session_leave_node(struct replica *replica, struct session *session);
 /* Pushes the write for a record of ledger/proposals.h. Nothing is parsed until it is applied. */
 void session_await_record(struct replica *replica, struct session *session);
 /* Ends what has lasted long enough; when that is due next, by this node's clock. */

@@ -264,7 +264,8 @@
         "Disconnect a client that has not authenticated within this many seconds. 0 disables the " \
         "timeout.")                                                                                \
     DIRECTIVE(UNAUTHENTICATED_MAXCLIENTS,                                                          \
-        "The maximum number of connected clients that have not authenticated.")                    \
+        "The maximum number of connected clients that have not authenticated. The health checks "  \
+        "of agents count only beyond half of maxclients.")                                         \
     DIRECTIVE(ENABLE_PROTECTED_CONFIGS,                                                            \
         "Whether CONFIG SET may change protected directives. With local, only local clients may.") \
     DIRECTIVE(ENABLE_DEBUG_COMMAND,                                                                \

@@ -307,7 +307,8 @@ def test_limits_close_the_client(cluster):
     request("AGENT", "ROUND", 2, 5) + pipeline("PING"), request("AGENT", "ROUND", 1, 0), pipeline("PING"),
     request("AGENT", "ROUND", 2, -1), request("AGENT", "ROUND", 2, 1 << 32), request("AGENT", "RESUME", 0, 0, 0, 0),
     request("AGENT", "ROUND", 2, 7) + b"*1\r\n+x\n",
-], ids=["size inside a command", "falling number", "no round", "negative size", "huge size", "second resume", "not RESP"])
+], ids=["size inside a command", "falling number", "no round", "negative size", "huge size", "second resume",
+        "not RESP"])
 def test_protocol_errors_close_the_link(three, text):
     link = Link(three[0])
     link.do("PING")
@@ -345,7 +346,8 @@ def test_follower_reports_master(three):
 
 
 def test_only_a_logged_in_client_learns_the_data_nodes():
-    with nodes.Cluster(build.SERVER, 3, ["--admin-socket", "yes", *nodes.CALM], witnesses=1) as (first, second, witness):
+    arguments = ["--admin-socket", "yes", *nodes.CALM]
+    with nodes.Cluster(build.SERVER, 3, arguments, witnesses=1) as (first, second, witness):
         addresses = sorted(f"127.0.0.1:{node.address[1]}" for node in (first, second))
         wait_until(lambda: sorted(first.do("AGENT", "PING").split()[-1].split(",")) == addresses,
                    "PING names the data nodes", [first])

@@ -300,7 +300,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         const char *line_end = memchr(rest.data, '\n', rest.size);
         size_t length = line_end == NULL ? rest.size : (size_t)(line_end - rest.data);
         run_line(&scene, bytes_slice(rest, 0, length));
-        rest = bytes_slice(rest, length + 1, SIZE_MAX);
+        rest = bytes_slice(rest, length + (line_end != NULL), SIZE_MAX);
     }
     end(&scene);
     return 0;

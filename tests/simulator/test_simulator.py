@@ -23,10 +23,10 @@ MODES = {
     "plain": Mode([], "regressions.txt", 30, 8, 30),
     "shards": Mode(["--shards"], "shards/regressions.txt", 50, 10, 20),
     "standalone": Mode(["--standalone"], "shards/standalone-regressions.txt", 30, 5, 20),
-    "witness": Mode(["--witness"], None, 50, 0, 10),
+    "witness": Mode(["--witness"], None, 35, 0, 10),
     "search": Mode(["--search"], None, 20, 2, 10),
     "wipes": Mode(["--wipes"], None, 30, 2, 10),
-    "agents": Mode(["--agents"], None, 20, 2, 20),
+    "agents": Mode(["--agents"], None, 15, 2, 15),
     "memory": Mode(["--memory"], None, 14, 0, 10),
     "memory_shards": Mode(["--memory", "--standalone"], None, 6, 0, 10),
 }

@@ -1,4 +1,4 @@
-# Prometheus alerting rules for Hamok. docs/operate/monitoring.md explains each alert.
+# Prometheus alerting rules for Hamok. docs/reference/monitoring.md explains each alert.
 #
 # Every rule works on one node's series, so the rules do not depend on job names, and several clusters can share one
 # Prometheus. `and hamok_members` keeps a rule on redis_ metrics from matching real Redis servers.

@@ -145,15 +145,16 @@ CONDITION(SOURCE_LOADING, "source-loading", SERVING, STOPPED, STARTING, "start/m
     "the cluster is loading the data of Redis at {value}",
     "wait. If this lasts, check that Redis, and source_error in INFO replication")
 CONDITION(SOURCE_INCOMPLETE, "source-incomplete", SERVING, STOPPED, CRITICAL,
-    "start/migrate-from-redis.md#if-following-stops",
+    "reference/migration-errors.md#if-following-stops",
     "a full sync from Redis at {value} has deleted the data, and has not finished",
     "remove that cause",
     .purpose = "To accept an empty database before hamok cut-over", .command = "hamok cli REPLICAOF NO ONE FORCE")
 CONDITION(SOURCE_STOPPED, "source-stopped", SERVING, NO_WRITES, CRITICAL,
-    "start/migrate-from-redis.md#if-following-stops",
+    "reference/migration-errors.md#if-following-stops",
     "the cluster is not in sync with Redis at {value}: replication has stopped",
     "check that Redis, and source_error in INFO replication")
-CONDITION(SOURCE_DOWN, "source-down", SERVING, NO_WRITES, WARNING, "start/migrate-from-redis.md#if-following-stops",
+CONDITION(SOURCE_DOWN, "source-down", SERVING, NO_WRITES, WARNING,
+    "reference/migration-errors.md#if-following-stops",
     "the cluster is not in sync with Redis at {value}: the link is down",
     "check that Redis, and source_error in INFO replication")
 CONDITION(CUT_OVER_STUCK, "cut-over-stuck", SERVING, NO_WRITES, CRITICAL, "start/go-back-to-redis.md",

@@ -15,7 +15,7 @@ if not has_static_lua
   error('''pkg-config finds no static Lua 5.1 library (liblua*.a).
 Hamok replaces functions inside the interpreter at link time, so that a script has the same result on every node.
 A shared library, LuaJIT or another Lua version does not allow that.
-On Debian, install liblua5.1-0-dev. Elsewhere, follow "Build a static Lua" in docs/start/install.md.''')
+On Debian, install liblua5.1-0-dev. Elsewhere, follow "Build a static Lua" in docs/reference/platforms.md.''')
 endif
 # Lua 5.1.5 as released reserves too little stack for a function with many parameters and `...`, so a script can
 # overwrite memory. This program measures what such a call reserves.
@@ -46,7 +46,7 @@ if meson.can_run_host_binaries()
     error('A program that uses Lua 5.1 does not compile. Check the Cflags and Libs of its pkg-config file.')
   elif stack_check.returncode() != 0
     error('''This Lua lacks the fix of CVE-2014-5461, so any script could corrupt the server's memory.
-Follow "Build a static Lua" in docs/start/install.md, which applies it.''')
+Follow "Build a static Lua" in docs/reference/platforms.md, which applies it.''')
   endif
 endif
 # What needs no engine, and is tested without it (tests/unit/lua_libraries/lua_box.h).

@@ -4,6 +4,7 @@ agent_core_sources = files(
   'core/link.c',
   'core/names.c',
   'core/nodes.c',
+  'core/order.c',
   'core/ping.c',
   'core/session.c',
 )

@@ -60,7 +60,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         agent_box_kill(&box, (char)('a' + i));
     agent_stop(box.agent);
     for (int seconds = 0; !agent_has_stopped(box.agent); seconds++) {
-        CHECK(seconds <= 120);
+        CHECK(seconds <= 60 + 120); /* for a round in doubt, and then for its END */
         agent_box_pass(&box, 1000);
     }
     agent_box_clear(&box);

@@ -23,11 +23,12 @@ void agent_destroy(struct agent *agent) {
         session_destroy(agent, agent->sessions);
     while (agent->channels != NULL)
         channel_destroy(agent, agent->channels);
-    CHECK(agent_take_changed(agent) == NULL);
+    CHECK(channel_take_changed(agent) == NULL);
     for (size_t i = 0; i < NODES_MAX; i++) {
         memory_release(agent->names[i]);
         memory_release(agent->nodes[i]);
     }
+    buffer_clear(&agent->senders);
     memory_release(agent);
 }
 
@@ -44,6 +45,7 @@ void agent_log(struct agent *agent, bool is_warning, const char *format, ...) {
 void agent_tick(struct agent *agent) {
     names_tick(agent);
     nodes_tick(agent);
+    order_release(agent);
     for (struct session *session = agent->sessions, *next; session != NULL; session = next) {
         next = session->next;
         session_tick(agent, session);
@@ -68,6 +70,7 @@ void agent_received(struct agent *agent, struct agent_channel *public, struct by
     } else {
         session->quiet_ms = 0;
         session->is_parsed = false;
+        order_note_input(agent, session);
     }
     session_advance(agent, session);
 }
@@ -132,6 +135,14 @@ void agent_stop(struct agent *agent) {
     for (struct session *session = agent->sessions; session != NULL; session = session->next)
         session->has_input_ended = true;
     sessions_advance(agent);
+}
+
+/* Messages go last, so that the earlier rounds of other clients are written before them. */
+struct agent_channel *agent_take_changed(struct agent *agent) {
+    struct agent_channel *channel = channel_take_changed(agent);
+    if (channel != NULL || !agent->has_held) return channel;
+    order_release(agent);
+    return channel_take_changed(agent);
 }
 
 bool agent_has_started(const struct agent *agent) {

@@ -55,6 +55,7 @@ struct channel {
 struct channel *channel_create(struct agent *agent, enum channel_kind kind, struct node *node);
 void channel_destroy(struct agent *agent, struct channel *channel);
 void channel_mark_changed(struct agent *agent, struct channel *channel);
+struct agent_channel *channel_take_changed(struct agent *agent);
 void channel_write(struct agent *agent, struct channel *channel, struct bytes data);
 void channel_pause(struct agent *agent, struct channel *channel, bool is_paused);
 /* Its owner forgets it, and its input is ignored. It ends after its output, or else at once. */
@@ -154,6 +155,15 @@ struct session {
         uint8_t desertions; /* of nodes that stopped passing their probe during it */
         size_t size, written;
     } round;
+    /* Written by order.c. The times are values of agent.sequence; 0: none. */
+    struct order {
+        uint64_t queued_at, round_at; /* the oldest input after the round, and in it */
+        uint64_t held_at;
+        size_t held_size; /* of the next round, which has a message and waits; 0: none */
+        uint32_t held_ms;
+        uint32_t returns; /* rounds in a row that the node has not consumed */
+        size_t place;     /* in agent.senders, from 1 */
+    } order;
     uint64_t round_number;
     size_t round_bytes_max;
     size_t unread_bytes;   /* of the client's output, up to the end of the last round's replies */
@@ -188,6 +198,9 @@ void sessions_advance(struct agent *agent);
 void session_close_client(struct agent *agent, struct session *session);
 /* Answers the waiting commands with errors, and closes the client. */
 void session_fail(struct agent *agent, struct session *session);
+void session_open_round(struct agent *agent, struct session *session, size_t size);
+/* Whether it has commands that will reach a node soon. */
+bool session_is_sending(const struct session *session);
 
 void link_open(struct agent *agent, struct session *session, struct node *node);
 void link_send_round(struct agent *agent, struct session *session);
@@ -199,6 +212,16 @@ void link_lose(struct agent *agent, struct session *session);
 /* For a client that has left. */
 void link_end(struct agent *agent, struct session *session);
 
+/* --- order.c: messages wait for the earlier commands of other clients ------------------------- */
+
+void order_note_input(struct agent *agent, struct session *session);
+void order_note_round(struct agent *agent, struct session *session, bool has_more);
+void order_note_trailer(struct agent *agent, struct session *session, bool has_returned);
+void order_forget(struct agent *agent, struct session *session);
+void order_hold(struct agent *agent, struct session *session, size_t size);
+/* Opens the held rounds that need not wait any longer. */
+void order_release(struct agent *agent);
+
 /* --- agent.c ---------------------------------------------------------------------------------- */
 
 struct agent {
@@ -206,6 +229,9 @@ struct agent {
     struct channel *channels, *first_changed, *last_changed;
     size_t busy_channels; /* clients and links */
     struct session *sessions;
+    struct buffer senders; /* pointers to the sessions that may have input, or NULL */
+    uint64_t sequence;
+    bool has_held;
     struct name *names[NODES_MAX];
     struct node *nodes[NODES_MAX];
 

@@ -24,7 +24,7 @@ void channel_destroy(struct agent *agent, struct channel *channel) {
     agent->busy_channels -= channel->kind != CHANNEL_PROBE;
     buffer_clear(&channel->input.buffer);
     buffer_clear(&channel->output.buffer);
-    /* agent_take_changed() frees one that is still in its list. */
+    /* channel_take_changed() frees one that is still in its list. */
     channel->is_destroyed = true;
     if (!channel->is_changed) memory_release(channel);
 }
@@ -38,7 +38,7 @@ void channel_mark_changed(struct agent *agent, struct channel *channel) {
     agent->last_changed = channel;
 }
 
-struct agent_channel *agent_take_changed(struct agent *agent) {
+struct agent_channel *channel_take_changed(struct agent *agent) {
     for (struct channel *channel; (channel = agent->first_changed) != NULL;) {
         agent->first_changed = channel->next_changed;
         channel->is_changed = false;

@@ -190,6 +190,7 @@ static void take_trailer(struct agent *agent, struct session *session,
     if (session->round_bytes_max > WINDOW_BYTES) session->round_bytes_max = WINDOW_BYTES;
     if (frame->consumed > 0) session->has_checked_limits = false;
     queue_consume(&session->client->input, frame->consumed);
+    order_note_trailer(agent, session, frame->consumed < session->round.size);
     session->round = (struct round){0};
     session->unread_bytes = frame->replies.size > 0 ? channel_unsent(session->client) : 0;
     session->ledger = frame->ledger;

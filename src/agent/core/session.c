@@ -37,6 +37,7 @@ void session_close_client(struct agent *agent, struct session *session) {
     if (session->client->is_closed && session->unread_bytes > 0)
         session->unread_round = session->round_number;
     link_end(agent, session);
+    order_forget(agent, session);
     buffer_clear(&session->client->input.buffer);
     session->client->input.start = 0;
     channel_release(agent, session->client, true);
@@ -90,11 +91,12 @@ static size_t command_max(const struct session *session) {
     return is_limited ? UNAUTHENTICATED_BYTES_MAX : session->command_max;
 }
 
-static void open_round(struct agent *agent, struct session *session, size_t size) {
+void session_open_round(struct agent *agent, struct session *session, size_t size) {
     session->round = (struct round){.is_open = true, .size = size};
     session->round_number++;
     session->unread_bytes = 0;
     agent->statistics.rounds++;
+    order_note_round(agent, session, input_size(session) > size);
     link_send_round(agent, session);
 }
 
@@ -109,7 +111,7 @@ static void refuse_command(struct agent *agent, struct session *session, bool is
     if (!session->has_checked_limits) {
         session->has_checked_limits = true;
         request_clear(&session->parser);
-        open_round(agent, session, 0);
+        session_open_round(agent, session, 0);
     } else if (is_malformed) {
         char text[REQUEST_ERROR_SIZE];
         request_error(&session->parser, text);
@@ -118,6 +120,12 @@ static void refuse_command(struct agent *agent, struct session *session, bool is
     } else {
         close_for_size(agent, session);
     }
+}
+
+static bool is_message(const struct request_parser *parser) {
+    struct bytes name = parser->args[0];
+    return name.size >= strlen("publish") && (bytes_equal_ignoring_case(name, BYTES("publish")) ||
+                                              bytes_equal_ignoring_case(name, BYTES("spublish")));
 }
 
 static void begin_round(struct agent *agent, struct session *session) {
@@ -136,14 +144,20 @@ static void begin_round(struct agent *agent, struct session *session) {
         return;
     }
     size_t size = parser->consumed;
+    bool has_message = is_message(parser);
     input = bytes_slice(input, 0, session->round_bytes_max);
-    while (size < input.size && status == REQUEST_DONE) {
+    while (size < input.size) {
         status = request_parse(parser, &limits, input.data + size, input.size - size);
-        if (status == REQUEST_DONE) size += parser->consumed;
+        if (status != REQUEST_DONE) break;
+        size += parser->consumed;
+        has_message |= is_message(parser);
     }
     /* The next round begins where the node stops, so what follows is parsed again. */
     if (status != REQUEST_DONE) request_clear(parser);
-    open_round(agent, session, size);
+    if (has_message)
+        order_hold(agent, session, size);
+    else
+        session_open_round(agent, session, size);
 }
 
 /* --- What the session needs ------------------------------------------------------------------- */
@@ -170,6 +184,11 @@ static bool awaits_reader(const struct session *session) {
     return unsent > WINDOW_BYTES && unsent > input_size(session);
 }
 
+bool session_is_sending(const struct session *session) {
+    return has_commands(session) && !session->round.is_blocked && !awaits_reader(session) &&
+           session->stalled_ms < PATIENCE_MS;
+}
+
 /* A blocked client is read on, so that its departure is seen. */
 static bool wants_input(const struct session *session) {
     if (session->has_input_ended) return false;
@@ -187,7 +206,7 @@ static bool has_left(const struct session *session) {
 
 static void serve_client(struct agent *agent, struct session *session) {
     if (session->link_state == LINK_READY && !session->round.is_open && has_commands(session) &&
-        link_works(session) && !awaits_reader(session)) {
+        link_works(session) && !awaits_reader(session) && session->order.held_size == 0) {
         begin_round(agent, session);
         session->is_parsed = true;
     }
@@ -284,6 +303,7 @@ static void check_stall(struct agent *agent, struct session *session) {
 void session_tick(struct agent *agent, struct session *session) {
     add_tick(&session->quiet_ms);
     add_tick(&session->link_ms);
+    add_tick(&session->order.held_ms);
     if (session->link != NULL) check_link(agent, session);
     if (session->link == NULL && agent->current != NULL &&
         (session->tried & agent->current->bit) != 0 && needs_link(session) &&

@@ -72,6 +72,16 @@ def test_commands_of_a_client_that_closes_at_once_run(shared, directory):
     await_fact(lambda: shared.nodes[0].do("GET", "unread") == "3", "all three writes run")
 
 
+def test_a_message_does_not_overtake_another_connections_write(shared):
+    with Connection(shared.agent) as publisher, Connection(shared.nodes[0]) as reader:
+        for number in range(30):
+            with Connection(shared.agent) as writer:
+                writer.ask("PING")
+                writer.send("SET", "ordered", number)
+                publisher.ask("PUBLISH channel message")
+                expect(reader.ask("GET ordered"), str(number), "the value after the message")
+
+
 def test_a_worker_that_leaves_takes_no_job(shared):
     with Connection(shared.nodes[0]) as direct:
         with Connection(shared.agent) as worker:

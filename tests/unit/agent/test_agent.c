@@ -181,6 +181,39 @@ Test(agent, leaves_unread_messages_with_the_node) {
     cr_expect(!box.link->is_paused);
 }
 
+/* A second client sends its message just before the agent reads the first one's command. */
+static void publish_beside(const char *command) {
+    start();
+    SEND("A\n");
+    ANSWER(2, "", 0, .ledger = 9);
+    struct agent_channel *publisher = box.client;
+    box.client = NULL;
+    EXPECT_PART(requests, "ROUND 1 ");
+    agent_received(box.agent, publisher, BYTES("publish c m\n"));
+    agent_box_send(&box, bytes_of_text(command));
+}
+
+Test(agent, a_message_follows_a_write_that_opens_its_ledger) {
+    publish_beside("SET\n");
+    EXPECT(requests, "a RESUME 0 0 1 0|a ROUND 1 4 SET\n|");
+    ANSWER(0, "", 0, .ledger = 7);
+    EXPECT(requests, "a ROUND 2 4 SET\n|a ROUND 2 12 publish c m\n|");
+}
+
+Test(agent, a_message_does_not_wait_for_a_blocked_client) {
+    publish_beside("WAIT\n");
+    block();
+    EXPECT_PART(requests, "publish c m");
+}
+
+Test(agent, a_message_waits_for_at_most_a_second) {
+    publish_beside("SLOW\n");
+    agent_box_pass(&box, 900);
+    EXPECT(requests, "a RESUME 0 0 1 0|a ROUND 1 5 SLOW\n|");
+    agent_box_pass(&box, 100);
+    EXPECT_PART(requests, "publish c m");
+}
+
 /* --- Moves ------------------------------------------------------------------------------------ */
 
 Test(agent, repeats_the_round_on_the_new_leader_after_the_state) {

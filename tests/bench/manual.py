@@ -11,6 +11,7 @@ CHART, RECALL_CHART = PAGE.with_name("throughput.svg"), PAGE.with_name("vectors.
 # Parts that format their blocks themselves, with Report.block().
 OWN_BLOCKS = {"workloads": ["workloads", "workloads-leader", "workloads-cpu"], "cloud": ["cloud", "cloud-devices"],
               "witness": ["witness", "witness-cluster"], "standalone": ["standalone", "standalone-pipelines"],
+              "agent": ["agent"], "agent-pauses": ["agent-pauses"], "agent-memory": ["agent-memory"],
               "broad": ["broad", "broad-memory"],
               **{part: [part] for part in ("peers", "etcd", "latency", "restart", "vectors", "shards",
                                            "migration", "after-load", "write-cache", "slow-script", "disk-space",

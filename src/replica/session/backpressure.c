@@ -59,6 +59,8 @@ static bool has_room_to_keep(const struct replica *replica, const struct session
 /* A command that has been begun is completed: it may be a large one. */
 static bool awaits_its_reader(const struct replica *replica, const struct session *session) {
     if (LIKELY(session->output.size <= replica->config.output_bytes_soft)) return false;
+    /* An agent cannot read a round's replies before its end. */
+    if (session->is_framing && session->output_bytes == session->framed_until) return false;
     if (!session->authenticated) return true; /* It gets no further, and is closed at its limit. */
     return !request_is_partial(&session->parser) && kept_bytes(session) < session->output.size &&
            has_room_to_keep(replica, session);

@@ -100,7 +100,8 @@ def test_round_may_arrive_in_pieces(three):
     ["MULTI", "INCR n", "INCR n", "EXEC", "PING"],
     ["INCR n", "MULTI", "PING", "SELECT 0", "INCR n", "EXEC"],
     [("EVAL", "return redis.call('INCRBY', 'n', 2)", 0)],
-], ids=["pipeline", "transaction", "local commands", "script"])
+    [("EVAL", "redis.call('INCRBY', 'n', 2) return string.rep('x', 1500000)", 0)],
+], ids=["pipeline", "transaction", "local commands", "script", "large reply"])
 def test_repeated_round_runs_once(three, commands):
     link = opened(three[0])
     lost, repeated = link.lose_and_repeat(three[1], *commands)

@@ -80,6 +80,15 @@ static void watch(struct connection *connection, int events) {
     if (events != 0) ev_io_start(self.loop, watcher);
 }
 
+/* A write to a closed TCP socket succeeds, but on loopback the reset comes back at once. After
+ * ECONNRESET, the client may have read the data. */
+static bool was_refused(int fd) {
+    int error = 0;
+    (void)getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof(error)});
+    errno = error;
+    return error == EPIPE;
+}
+
 /* One write for each iteration of the loop, so that a large reply delays no other client. False if
  * the connection is freed. */
 static bool write_output(struct connection *connection) {
@@ -88,6 +97,7 @@ static bool write_output(struct connection *connection) {
     struct bytes output = agent_output(channel);
     if (output.size > 0 || stream_is_unsent(stream)) {
         ssize_t count = stream_write(stream, output.data, output.size);
+        if (count > 0 && channel->has_pop && was_refused(stream->fd)) count = -1;
         if (count < 0 && !survives_error(connection)) return false;
         if (count > 0) agent_sent(self.agent, channel, (size_t)count);
     }

@@ -89,7 +89,7 @@ void agent_sent(struct agent *agent, struct agent_channel *public, size_t size) 
         channel_release(agent, channel, false);
     else if (channel->session != NULL && channel->kind == CHANNEL_LINK && is_drained)
         link_continue_round(agent, channel->session);
-    else if (channel->session != NULL && was_backed_up)
+    else if (channel->session != NULL && (was_backed_up || channel->public.has_pop))
         session_advance(agent, channel->session);
 }
 

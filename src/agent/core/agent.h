@@ -38,6 +38,7 @@ struct agent_channel {
     /* NULL for a client. If the driver sees it for the first time, it connects to this address. */
     const struct agent_address *address;
     bool is_paused; /* the driver should not read */
+    bool has_pop;   /* the driver should check that the output arrives before agent_sent() */
     bool is_over;   /* the driver must close it, and call agent_closed() */
 };
 

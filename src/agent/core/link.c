@@ -197,7 +197,8 @@ static void take_trailer(struct agent *agent, struct session *session,
     take_state(agent, session, frame);
     note_progress(session);
     finish_move(agent, session);
-    bool has_unread_pop = session->client->is_closed && (frame->flags & AGENT_POPPED) != 0;
+    session->client->public.has_pop = (frame->flags & AGENT_POPPED) != 0;
+    bool has_unread_pop = session->client->is_closed && session->client->public.has_pop;
     if (has_lost_messages || has_unread_pop) session_close_client(agent, session);
 }
 

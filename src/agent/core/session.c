@@ -197,9 +197,12 @@ static bool wants_input(const struct session *session) {
 }
 
 /* A client that only half-closes gets its replies. One that has given up waiting may have repeated
- * its commands elsewhere, so they must not run late. */
+ * its commands elsewhere, so they must not run late. Only writing a pop's reply shows whether the
+ * client has closed, so the ledger has to last until then. */
 static bool has_left(const struct session *session) {
+    const struct channel *client = session->client;
     if (!session->has_input_ended) return false;
+    if (client->public.has_pop && session->unread_bytes > 0 && !client->is_closed) return false;
     return !has_commands(session) || session->round.is_blocked ||
            (session->may_have_timed_out && !link_works(session));
 }

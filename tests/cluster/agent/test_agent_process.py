@@ -92,6 +92,28 @@ def test_a_worker_that_leaves_takes_no_job(shared):
         await_fact(lambda: direct.ask("LLEN work") == 1, "the job stays")
 
 
+@pytest.mark.parametrize("is_tcp", [True, False], ids=["TCP", "Unix socket"])
+def test_a_pop_is_put_back_after_a_close_but_not_after_a_half_close(shared, directory, is_tcp):
+    """Both look the same to the agent, which is suspended so that the input ends before the pop runs."""
+    agent = Agent(shared.nodes, listen=None if is_tcp else str(directory / "agent.sock"))
+    with Connection(shared.nodes[0]) as direct:
+        for reads in False, True:
+            direct.do("DEL", "tasks")
+            direct.ask("RPUSH tasks first second")
+            with Connection(agent.address) as worker:
+                worker.ask("CLIENT SETNAME leaver")
+                suspend(agent)
+                worker.send("BLPOP", "tasks", 0)
+                worker.socket.shutdown(socket.SHUT_WR)
+                if not reads:
+                    worker.close()
+                agent.process.send_signal(signal.SIGCONT)
+                if reads:
+                    expect(worker.read(), ["tasks", "first"], "the reply after a half-close")
+            wait_until(lambda: "leaver" not in direct.ask("CLIENT LIST"), "the link ends")
+            await_fact(lambda reads=reads: direct.ask("LLEN tasks") == 2 - reads, "only a job that was read is gone")
+
+
 @pytest.mark.parametrize("words, text", [
     (["--listen", "0.0.0.0:7000"], "listens only on loopback"),
     (["--listen", "70000"], "needs a port"),

@@ -224,6 +224,10 @@ static void create_fillers(struct world *world) {
                             .node = 1,
                             .operates = i < operators,
                             .think_us = 2000u << world_below(world, 3)};
+        if (world->agents != NULL && i >= world->node_count) {
+            clients->at[i].uses_agent = true;
+            clients->at[i].node = 0;
+        }
     }
 }
 

@@ -204,7 +204,8 @@ static bool is_counted(const struct options *options, const char *name) {
     for (size_t i = 0; i < COUNT_OF(only_with_wipes); i++)
         if (strcmp(name, only_with_wipes[i]) == 0) return options->world.has_wipes;
     for (size_t i = 0; i < COUNT_OF(only_with_agents); i++)
-        if (strcmp(name, only_with_agents[i]) == 0) return options->world.agents == SEEDS_ALL;
+        if (strcmp(name, only_with_agents[i]) == 0)
+            return options->world.agents == SEEDS_ALL && !options->world.has_memory;
     if (options->world.has_wipes || options->world.agents == SEEDS_ALL)
         return strcmp(name, "steps") == 0 || strcmp(name, "acknowledged_writes") == 0;
     bool is_left_out = options->world.has_memory;

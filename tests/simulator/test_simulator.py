@@ -27,7 +27,8 @@ MODES = {
     "search": Mode(["--search"], None, 20, 2, 10),
     "wipes": Mode(["--wipes"], None, 30, 2, 10),
     "agents": Mode(["--agents"], None, 15, 2, 15),
-    "memory": Mode(["--memory"], None, 14, 0, 10),
+    "memory": Mode(["--memory"], None, 10, 0, 10),
+    "memory_agents": Mode(["--memory", "--agents"], None, 6, 0, 5),
     "memory_shards": Mode(["--memory", "--standalone"], None, 6, 0, 10),
 }
 

@@ -30,9 +30,9 @@ struct agents {
 };
 
 bool agents_are_used(const struct world_options *options) {
-    if (options->has_shards || options->has_memory || options->has_wipes) return false;
+    if (options->has_shards || options->has_wipes) return false;
     if (options->agents != SEEDS_SOME) return options->agents == SEEDS_ALL;
-    return random_mix(options->seed ^ 0xa6fc) % 8 == 0;
+    return !options->has_memory && random_mix(options->seed ^ 0xa6fc) % 8 == 0;
 }
 
 /* --- the driver ----------------------------------------------------------------------------- */
@@ -252,7 +252,7 @@ void agents_create(struct world *world) {
     struct agents *agents = world->agents = memory_allocate_zeroed(sizeof(*agents));
     world->result->figures.agent_seeds++;
     world->upgrade_us = 0; /* The last release has no AGENT. */
-    single_faults_choose(world);
+    if (!world->options->has_memory) single_faults_choose(world);
     agents->tick_us = world->replica_config.raft.election_us / TICKS_PER_ELECTION;
     /* A fast clock makes the agent leave healthy nodes, and reach its time limits. */
     if (!world->has_single_faults) agents->tick_us >>= world_below(world, 4);

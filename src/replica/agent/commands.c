@@ -17,7 +17,10 @@ const char *setup_refusal(const struct replica *replica) {
         return "NOAGENT this cluster is in cluster mode, which hamok agent does not support: "
                "connect to the nodes directly";
     if (storages_level(replica->storages) < LEVEL_OF_LEDGERS)
-        return "NOAGENT some nodes of this cluster are too old for hamok agent: upgrade all nodes";
+        return replica_level_may_rise(replica) ? "CLUSTERDOWN this cluster does not know yet "
+                                                 "whether all nodes support hamok agent"
+                                               : "NOAGENT some nodes of this cluster are too old "
+                                                 "for hamok agent: upgrade all nodes";
     if ((replica->restrictions & RESTRICT_PROMOTED) != 0)
         return "CLUSTERDOWN this node refuses writes after REPLICAOF NO ONE";
     return NULL;

@@ -127,7 +127,7 @@ static bool take_command(struct replica *replica, struct session *session) {
     if (status == REQUEST_NEED_MORE) {
         /* Empty lines are parsed, and are no command. */
         if (request->left == 0) request->consumed = request->size;
-        if (request_is_partial(&session->parser) && !session->paused &&
+        if (request_is_partial(&session->parser) && !session->paused && !session->holds &&
             session->input.size - session->input_consumed >= request->left)
             fail_protocol(replica, session, "the size of a round ends inside a command");
         return false;

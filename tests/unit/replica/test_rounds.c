@@ -5,6 +5,7 @@
 
 #include "resp/agent_frame.h"
 #include "src/replica/session/client_memory.h"
+#include "storages/core/structures/pause.h"
 #include "tests/unit/fixtures/replica_box.h"
 
 enum { MB = 1 << 20, MS = 1000 };
@@ -16,8 +17,17 @@ static uint32_t link_count;
 static uint64_t round_number;
 static struct buffer replies;
 
+/* CLIENT PAUSE, without the server. */
+static const struct command pause_row = {.id = 991,
+                                         .name = "pause",
+                                         .run = pause_run,
+                                         .arity = -3,
+                                         .place = COMMAND_LOG,
+                                         .effect = EFFECT_NONE};
+
 static void begin(void) {
     replica_box_init(&box, 3);
+    command_registry_add(box.registry, &(struct command_family){&pause_row, 1});
     box.segment_size = 64 << 10;
     leader = replica_box_start(&box);
     follower = leader % 3 + 1;
@@ -193,4 +203,32 @@ Test(rounds, a_removed_node_is_left) {
     replica_box_run(&box, 3000 * MS);
     cr_expect_not(passes_ping(follower));
     cr_expect_str_eq(run(link, "GET n\r\n"), "left");
+}
+
+/* --- waits ------------------------------------------------------------------------------------ */
+
+Test(rounds, a_command_may_arrive_in_parts_while_a_pause_returns_its_predecessor) {
+    struct box_client *link = open_ledger(follower);
+    link->replies.size = 0;
+    box.cut[follower] = true;
+    box_client_send(&box, link, "AGENT ROUND 9 29\r\nINCR n\r\n*2\r\n$4\r\nINCR\r\n");
+    box_client_send(&box, direct, "PAUSE clients 3000 WRITE\r\n");
+    cr_assert(box_client_expect(&box, direct, "+OK\r\n"));
+    box.cut[follower] = false;
+    for (int i = 0; i < 2900 && !link->session->is_postponed; i++)
+        replica_box_run(&box, MS);
+    cr_assert(link->session->is_postponed);
+    box_client_send(&box, link, "$1\r\nn\r\n");
+    replica_box_run(&box, 4000 * MS);
+    cr_expect_not(has_ended(link));
+    box_client_send(&box, direct, "GET n\r\n");
+    cr_expect(box_client_expect(&box, direct, "$1\r\n2\r\n"));
+}
+
+/* An agent that starts would exit at -NOAGENT. */
+Test(rounds, a_new_cluster_is_not_too_old_before_its_level_has_risen) {
+    replica_box_lower_level(&box, LEVEL_FLOOR);
+    box_client_send(&box, direct, "AGENT PING\r\n");
+    replica_box_run(&box, 100 * MS);
+    cr_expect(bytes_begin_with(buffer_bytes(&direct->replies), BYTES("-CLUSTERDOWN ")));
 }

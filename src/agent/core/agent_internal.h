@@ -121,8 +121,9 @@ struct node {
 
     bool has_result;
     enum ping_result result;
-    bool is_fresh;       /* it has passed since the agent lost its node */
-    uint32_t failing_ms; /* since it last showed that it works */
+    char cluster[ID_SIZE]; /* of that result; empty if it names none */
+    bool is_fresh;         /* it has passed since the agent lost its node */
+    uint32_t failing_ms;   /* since it last showed that it works */
     char problem[PROBLEM_SIZE];
 };
 

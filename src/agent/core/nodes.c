@@ -145,6 +145,7 @@ static void set_result(struct agent *agent, struct node *node, enum ping_result 
                        struct bytes problem) {
     node->has_result = true;
     node->result = result;
+    node->cluster[0] = '\0';
     node->is_asked = false;
     node->probe_ms = 0;
     /* The links to a node that is only full go on working. */
@@ -169,12 +170,35 @@ static void set_id(struct agent *agent, struct node *node, const char *id) {
     if (agent->current == node) leave_current(agent);
 }
 
+/* The ID of a recovered cluster ends with the first half of the old one. Any other cluster must
+ * have taken over all addresses, so that one wrongly started node cannot attract the clients. */
+static bool replaces_cluster(const struct agent *agent, const struct node *source, const char *id) {
+    size_t half = strlen(agent->cluster) / 2;
+    if (!agent->has_started || strcmp(agent->cluster, id) == 0) return false;
+    if (strlen(id) == 2 * half && strncmp(id + half, agent->cluster, half) == 0) return true;
+    for (size_t i = 0; i < NODES_MAX; i++) {
+        const struct node *node = agent->nodes[i];
+        if (node != NULL && node != source && node->result != PING_WITNESS &&
+            strcmp(node->cluster, id) != 0)
+            return false;
+    }
+    return true;
+}
+
 static void take_identity(struct agent *agent, struct node *node, const struct ping *ping) {
     if (agent->cluster[0] == '\0') strcpy(agent->cluster, ping->cluster);
+    if (replaces_cluster(agent, node, ping->cluster)) {
+        agent_log(agent, true, "The cluster of node %s has replaced the former one",
+                  node_text(node).text);
+        strcpy(agent->cluster, ping->cluster);
+        for (size_t i = 0; i < NODES_MAX; i++)
+            if (agent->nodes[i] != NULL) set_id(agent, agent->nodes[i], "");
+    }
     if (strcmp(agent->cluster, ping->cluster) != 0) {
         set_result(agent, node, PING_FAILED,
                    BYTES("it belongs to another cluster. If that has replaced the first one, "
                          "restart the agent"));
+        strcpy(node->cluster, ping->cluster);
         if (agent->has_started || node->name == NULL || !node->name->is_seed) return;
         snprintf(node->problem, PROBLEM_SIZE, "the addresses belong to more than one cluster");
         refuse(agent, node, "list the nodes of one cluster only");

@@ -183,7 +183,7 @@ def test_a_renewed_ca_needs_no_restart(shared, directory):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_starts_before_its_cluster_and_never_changes_it(cluster):
+def test_starts_before_its_cluster_and_follows_its_replacement(cluster):
     (node,) = cluster
     node.kill()
     agent = Agent(cluster)
@@ -194,7 +194,8 @@ def test_starts_before_its_cluster_and_never_changes_it(cluster):
     node.kill()
     node.command[node.command.index("--dir") + 1] = node.directory = node.directory + "-other"
     node.start()
-    agent.await_log("belongs to another cluster")
+    agent.await_log("has replaced the former one")
+    expect(agent.do("INCR", "n"), 1, "INCR in the new cluster")
 
 
 @pytest.mark.cluster(nodes=1)

@@ -484,6 +484,21 @@ Test(agent, sends_nothing_to_another_cluster) {
     cr_expect_null(agent_refusal(box.agent));
 }
 
+Test(agent, follows_a_recovery_of_its_cluster) {
+    agent_box_init(&box);
+    box.nodes[0].ping = "+leader aabb 1\r\n";
+    box.nodes[1].ping = "+follower aabb 2\r\n";
+    box.nodes[2].ping = "+follower aabb 3\r\n";
+    agent_box_pass(&box, AGENT_TICK_MS);
+    agent_box_kill(&box, 'a');
+    box.nodes[1].ping = "+leader ccbb 1\r\n";
+    box.nodes[2].ping = "+leader ccaa 1\r\n";
+    agent_box_pass(&box, 3000);
+    EXPECT_PART(log, "The cluster of node c:1 has replaced the former one");
+    SEND("GET k\n");
+    EXPECT_PART(requests, "c ROUND 1");
+}
+
 Test(agent, learns_a_new_member_and_forgets_an_old_one) {
     start();
     SEND("A\n");

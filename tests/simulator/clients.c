@@ -707,7 +707,9 @@ static void ask_once(struct world *world, struct client *client, struct buffer *
     char token[48], *arguments;
     int size = snprintf(token, sizeof(token), "t{%u}%zu", object, index);
     unsigned long count = strtoul(inner.data + 1, &arguments, 10);
-    buffer_append_format(out, "*%lu\r\n$4\r\nONCE\r\n$%d\r\n%s", count + 2, size, token);
+    buffer_append_format(out, "*%lu\r\n$4\r\nONCE\r\n$%d\r\n%s", count + 4, size, token);
+    /* Wrong clocks can advance log time by more than the default expiry. */
+    buffer_append_bytes(out, BYTES("\r\n$2\r\nEX\r\n$7\r\n9999999"));
     buffer_append(out, arguments, inner.size - (size_t)(arguments - inner.data));
     buffer_clear(&inner);
     record->attempts++;

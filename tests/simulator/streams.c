@@ -376,11 +376,13 @@ static bool log_went_on(const struct world *world, const struct work *work) {
     return time_of(world, work->client).high_ms - work->log_ms >= (uint64_t)work->timeout_ms;
 }
 
-/* XREAD ends by the clock of its node, which may be some per cent fast. Through a gateway, it waits
- * in the log. */
+/* XREAD ends by the clock of its node, which may be some per cent fast. Through a gateway or the
+ * agent, it waits in the log. */
 static bool waited_long_enough(const struct world *world, const struct work *work) {
     if (work->timeout_ms <= 0) return work->timeout_ms < 0;
-    if (standalone_has_client(world, work->client) && log_went_on(world, work)) return true;
+    bool is_logged =
+        standalone_has_client(world, work->client) || clients_node_of(world, work->client) == 0;
+    if (is_logged && log_went_on(world, work)) return true;
     return (world->now_us - work->asked_us) * 110 / 100 >= (uint64_t)work->timeout_ms * 1000;
 }
 

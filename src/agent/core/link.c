@@ -198,8 +198,7 @@ static void take_trailer(struct agent *agent, struct session *session,
     note_progress(session);
     finish_move(agent, session);
     session->client->public.has_pop = (frame->flags & AGENT_POPPED) != 0;
-    bool has_unread_pop = session->client->is_closed && session->client->public.has_pop;
-    if (has_lost_messages || has_unread_pop) session_close_client(agent, session);
+    if (has_lost_messages) session_close_client(agent, session);
 }
 
 /* The node refuses the client's state, or does not know whether a repeated round has run. */

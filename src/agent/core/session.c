@@ -197,17 +197,20 @@ static bool wants_input(const struct session *session) {
 }
 
 /* A client that only half-closes gets its replies. One that has given up waiting may have repeated
- * its commands elsewhere, so they must not run late. Only writing a pop's reply shows whether the
- * client has closed, so the ledger has to last until then. */
+ * its commands elsewhere, so they must not run late. */
 static bool has_left(const struct session *session) {
-    const struct channel *client = session->client;
     if (!session->has_input_ended) return false;
-    if (client->public.has_pop && session->unread_bytes > 0 && !client->is_closed) return false;
     return !has_commands(session) || session->round.is_blocked ||
            (session->may_have_timed_out && !link_works(session));
 }
 
 static void serve_client(struct agent *agent, struct session *session) {
+    /* Only writing a pop's reply shows whether the client has closed, or only half-closed. Until
+     * then, neither END nor another round may prevent putting the pop back. */
+    if (session->has_input_ended && session->client->public.has_pop && session->unread_bytes > 0) {
+        if (session->client->is_closed) session_close_client(agent, session);
+        return;
+    }
     if (session->link_state == LINK_READY && !session->round.is_open && has_commands(session) &&
         link_works(session) && !awaits_reader(session) && session->order.held_size == 0) {
         begin_round(agent, session);

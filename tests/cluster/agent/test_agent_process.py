@@ -92,8 +92,9 @@ def test_a_worker_that_leaves_takes_no_job(shared):
         await_fact(lambda: direct.ask("LLEN work") == 1, "the job stays")
 
 
-@pytest.mark.parametrize("is_tcp", [True, False], ids=["TCP", "Unix socket"])
-def test_a_pop_is_put_back_after_a_close_but_not_after_a_half_close(shared, directory, is_tcp):
+@pytest.mark.parametrize("is_tcp, rest", [(True, b""), (False, b""), (True, b"PING\r\n")],
+                         ids=["TCP", "Unix socket", "pipeline"])
+def test_a_pop_is_put_back_after_a_close_but_not_after_a_half_close(shared, directory, is_tcp, rest):
     """Both look the same to the agent, which is suspended so that the input ends before the pop runs."""
     agent = Agent(shared.nodes, listen=None if is_tcp else str(directory / "agent.sock"))
     with Connection(shared.nodes[0]) as direct:
@@ -103,7 +104,7 @@ def test_a_pop_is_put_back_after_a_close_but_not_after_a_half_close(shared, dire
             with Connection(agent.address) as worker:
                 worker.ask("CLIENT SETNAME leaver")
                 suspend(agent)
-                worker.send("BLPOP", "tasks", 0)
+                worker.socket.sendall(request("BLPOP", "tasks", 0) + rest)
                 worker.socket.shutdown(socket.SHUT_WR)
                 if not reads:
                     worker.close()

@@ -325,6 +325,9 @@ bool round_take(struct replica *replica, struct session *session, struct request
                 uint32_t end) {
     struct link_request *round = &session->agent->request;
     if (end <= round->kept) {
+        /* A pop can be put back only if it stays alone in its round. */
+        round->is_cut |=
+            end == round->kept && request->command != NULL && runs_alone(session, request);
         state_skip_command(replica, session, request);
         return true;
     }

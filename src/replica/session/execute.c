@@ -25,9 +25,13 @@ static bool begin_call(struct replica *replica, struct session *session,
                        struct command_call *call) {
     const struct command *command = request->command;
     struct run_caller caller = run_caller_of(session);
-    if (command_is_node_local(command) || (UNLIKELY(command->waits) && session->task != NULL))
-        return run_begin(replica, RUN_LOCAL, caller, request, reply, call) == RUN_ALLOWED;
-    return run_begin(replica, RUN_READ, caller, request, reply, call) == RUN_ALLOWED;
+    enum run_check refusal =
+        command_is_node_local(command) || (UNLIKELY(command->waits) && session->task != NULL)
+            ? run_begin(replica, RUN_LOCAL, caller, request, reply, call)
+            : run_begin(replica, RUN_READ, caller, request, reply, call);
+    if (LIKELY(refusal == RUN_ALLOWED)) return true;
+    if (refusal == RUN_CHECK_LOADED && session->agent != NULL) session_leave_node(replica, session);
+    return false;
 }
 
 /* Nothing is queued after a local command that waits, so its substitute's reply takes its place.

@@ -225,6 +225,27 @@ Test(rounds, a_command_may_arrive_in_parts_while_a_pause_returns_its_predecessor
     cr_expect(box_client_expect(&box, direct, "$1\r\n2\r\n"));
 }
 
+Test(rounds, a_repeated_blocking_command_stays_alone_in_its_round) {
+    struct box_client *link = open_ledger(follower);
+    cr_assert_str_eq(run(link, "RPUSH q x\r\n"), ":1\r\n");
+    send_round(link, "BLPOP q 0\r\nINCR n\r\n");
+    replica_box_run(&box, 100 * MS);
+
+    char resume[64];
+    (void)snprintf(resume, sizeof(resume), "AGENT RESUME 0 %llu 1 0\r\n",
+                   (unsigned long long)link->session->ledger.id);
+    link = links[link_count++] = replica_box_client(&box, leader);
+    box_client_send(&box, link, resume);
+    replica_box_run(&box, 100 * MS);
+    round_number--;
+    send_round(link, "BLPOP q 0\r\nINCR n\r\n");
+    replica_box_run(&box, 100 * MS);
+    struct agent_frame frame;
+    cr_assert_eq(agent_frame_read(buffer_bytes(&link->replies), &frame), link->replies.size);
+    cr_expect_eq(frame.consumed, strlen("BLPOP q 0\r\n"));
+    cr_expect_eq(frame.flags, AGENT_DONE | AGENT_POPPED);
+}
+
 /* An agent that starts would exit at -NOAGENT. */
 Test(rounds, a_new_cluster_is_not_too_old_before_its_level_has_risen) {
     replica_box_lower_level(&box, LEVEL_FLOOR);

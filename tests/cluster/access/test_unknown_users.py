@@ -93,7 +93,7 @@ def expect_closed(node, may_stop=False):
     for name in "migrate", "replicaof", "slaveof", "cluster|meet":
         words = name.split("|")
         calls[name] = [*words, *unused, *calls[name][len(words) + len(unused):]]
-    calls["once"][-1:] = ["INCR", "x"]
+    calls["once"] = ["ONCE", "token", "INCR", "x"]
     with contextlib.ExitStack() as stack:
         clients = {name: stack.enter_context(Connection(node)) for name in calls}
         for name, words in calls.items():

@@ -4,6 +4,7 @@ broad_cases.py has the rows. The servers take turns in short runs, so that a cha
 of them. A row above LIMIT is measured again at the end, with more and longer runs, and only that result counts."""
 import argparse
 import contextlib
+import hashlib
 import resource
 import socket
 import statistics
@@ -14,7 +15,7 @@ from typing import NamedTuple
 
 import contenders
 import servers
-from broad_cases import COMMANDS, KEY_COUNTS, MEMORY, REDIS, VALKEY, Case, Data
+from broad_cases import COMMANDS, KEY_COUNTS, MEMORY, REDIS, SPACE, VALKEY, Case, Data, script
 from figures import FAILURES, Void, expect
 from repeating import REPEAT
 
@@ -52,7 +53,18 @@ def result_of(row, figures):
 
 
 def commands_of(request, number, other):
-    return [command.split() for command in request.replace("#", number).replace("@", other).split(";")]
+    return [[word.replace(SPACE, " ") for word in command.split()]
+            for command in request.replace("#", number).replace("@", other).split(";")]
+
+
+def stored_scripts(case):
+    return [script(f"{number:012d}").replace(SPACE, " ") for number in range(case.scripts)]
+
+
+def variants_of(case):
+    """The request for each stored script, or the only one."""
+    return [case.request.replace("<sha>", hashlib.sha1(text.encode()).hexdigest())
+            for text in stored_scripts(case)] or [case.request]
 
 
 def send(options, node, kind, request, *counts):
@@ -101,6 +113,9 @@ def prepared(cluster, case):
         connection.call("FLUSHALL")
         connection.load(("EVAL", REPEAT, 0, count, *command.split()) if count > 1
                         else commands_of(command, 12 * "0", "")[0] for count, command in case.setup)
+        if case.scripts:
+            stack.callback(connection.call, "SCRIPT", "FLUSH")
+            connection.load(("SCRIPT", "LOAD", text) for text in stored_scripts(case))
         for name, value in case.settings:
             stack.callback(connection.call, "CONFIG", "SET", *connection.call("CONFIG", "GET", name))
             connection.call("CONFIG", "SET", name, value)
@@ -108,7 +123,7 @@ def prepared(cluster, case):
             stack.enter_context(node.connect()).call("PING")
         for _ in range(case.subscribers):
             stack.enter_context(subscribed(node))
-        reply = [connection.call(*command) for command in commands_of(case.request, 12 * "0", 12 * "0")][-1]
+        reply = [connection.call(*command) for command in commands_of(variants_of(case)[0], 12 * "0", 12 * "0")][-1]
         if reply in EMPTY_REPLIES and not case.may_be_empty:
             raise Void(f"{cluster.name} replies {reply!r}")
         cluster.await_true(lambda: node.info("memory")["lazyfree_pending_objects"] == "0", 60,
@@ -119,12 +134,13 @@ def prepared(cluster, case):
 def measure_command(options, clusters, case, rounds, run_cpu_s):
     names, batch = [HAMOK, *case.peers], case.load.clients * case.load.pipeline
     batches = dict.fromkeys(names, 1)
+    kind, request = "pick" if case.scripts else "repeat", ";".join(variants_of(case))
 
     def run(name):
         """Also sizes the server's next run."""
         node, requests = clusters[name].nodes[0], batches[name] * batch
         before_s = node.cpu_s()
-        send(options, node, "repeat", case.request, requests, case.load.clients, case.load.pipeline, case.numbers)
+        send(options, node, kind, request, requests, case.load.clients, case.load.pipeline, case.numbers)
         cpu_s = node.cpu_s() - before_s
         batches[name] = max(1, round(batches[name] * run_cpu_s * options.run_seconds / cpu_s))
         return cpu_s * 1e6 / requests

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 REDIS, VALKEY = "Redis", "Valkey"
 NUMBERS = 10_000
+SPACE = "␣"  # stands for a space within a word
 
 
 class Load(NamedTuple):
@@ -30,6 +31,7 @@ class Case(NamedTuple):
     settings: tuple = ()       # pairs for CONFIG SET
     idle_clients: int = 0
     subscribers: int = 0       # of the channel `news`
+    scripts: int = 0           # that are loaded; <sha> in the request names a random one
     may_be_empty: bool = False  # Otherwise, a last reply such as nil or 0 shows that the row has missed its data.
     reason: str = ""           # why the design makes it cost more than the peers
 
@@ -279,18 +281,47 @@ OTHER_TYPES = [
     Case("GEOSEARCH", "GEOSEARCH key FROMLONLAT 14 37.5 BYRADIUS 10 km ASC", PLACES, HEAVY),
 ]
 
+HELPER = """
+local function step_{n}(prefix, id, options)
+    --[[ Moves a job on if all that it depends on is done. ]]
+    local key = prefix .. ':' .. id
+    local parent = redis.call('hget', key, 'parent:{n}')
+    if parent and options and options.fail_parent_{n} then
+        for index, sibling in ipairs(redis.call('smembers', parent .. ':dependencies')) do
+            redis.call('zadd', prefix .. ':failed:{n}', index, sibling)
+        end
+    end
+    return redis.call('scard', key .. ':waiting') > {n}
+end"""
+
+
+def script(mark):
+    """3 KB, as a library's scripts are: helpers, of which a call uses few. It reads its key."""
+    helpers = "".join(HELPER.format(n=n) for n in range(6))
+    return f"{helpers} return redis.call('get', KEYS[1]) or '{mark}'".replace("\n", " ").replace(" ", SPACE)
+
+
+SYNC_ALONE = "Hamok syncs a subscription, and the peers do not store it"
+SUBSCRIBE = "SUBSCRIBE reply:#; UNSUBSCRIBE reply:#"
 SERVER = [
     Case("PING", "PING"),
     Case("PUBLISH, no subscriber", f"PUBLISH news {VALUE}", may_be_empty=True),
     Case("PUBLISH, 1 subscriber", f"PUBLISH news {VALUE}", subscribers=1),
     Case("PUBLISH, 10 subscribers", f"PUBLISH news {VALUE}", subscribers=10),
     Case("PUBLISH, one client", f"PUBLISH news {VALUE}", load=LONE, subscribers=1),
+    Case("SUBSCRIBE and UNSUBSCRIBE", SUBSCRIBE),
+    Case("SUBSCRIBE and UNSUBSCRIBE, no pipeline", SUBSCRIBE, load=UNPIPELINED, reason=SYNC_ALONE),
+    Case("SUBSCRIBE and UNSUBSCRIBE, one client", SUBSCRIBE, load=LONE, reason=SYNC_ALONE),
     Case("MULTI of reads", "MULTI; GET key:#; TTL key:#; EXEC", EXPIRING),
     Case("MULTI of writes", "MULTI; INCR key:#; EXPIRE key:# 3600; EXEC", strings("1")),
     Case("WATCH and UNWATCH", "WATCH key:#; UNWATCH", strings()),
     Case("EVAL of a GET", "EVAL return(redis.call('get',KEYS[1])) 1 key:#", strings()),
     Case("EVAL of a SET", f"EVAL return(redis.call('set',KEYS[1],ARGV[1])) 1 key:# {VALUE}", strings()),
     *sized("EVAL of an HGETALL", "EVAL return(cjson.encode(redis.call('hgetall',KEYS[1]))) 1 key", HSET, (10,)),
+    Case("EVAL of a new text", "EVAL return(redis.call('get',KEYS[1])or'@') 1 key:#", strings(), numbers=10**11),
+    Case("EVAL of a new text, 3 KB", f"EVAL {script('@')} 1 key:#", strings(), HEAVY, numbers=10**11),
+    *(Case(f"EVALSHA among {count:,} scripts of 3 KB", "EVALSHA <sha> 1 key:#", strings(), scripts=count)
+      for count in (300, 3000, 30_000)),
     Case("DBSIZE", "DBSIZE", strings()),
     Case("SELECT", "SELECT 0"),
     Case("TIME", "TIME"),

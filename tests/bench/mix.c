@@ -8,7 +8,9 @@
  *   hand   clients in pairs: one waits in BLPOP, the other pushes when the last element has come
  *   repeat the commands on standard input, in RESP. Twelve # become the request's random number
  *          below KEYS, and each twelve @ another one
- *   fill   the same, but the requests' numbers count up from 0 */
+ *   fill   the same, but the requests' numbers count up from 0
+ *   pick   like repeat, but a request is a random one of the commands. They must have one size, and
+ *          their numbers in the same places */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <hiredis/hiredis.h>
@@ -41,6 +43,7 @@ struct load {
     struct buffer request; /* of `repeat` and `fill` */
     struct buffer places;  /* the offsets of its numbers, as size_t */
     uint64_t commands;     /* in it */
+    uint64_t variants;     /* of `pick`: requests of that size, one after the other; otherwise 0 */
     bool counts_up;
     struct connection *connections;
     int epoll;
@@ -209,17 +212,12 @@ static void hand_answered(struct load *load, struct connection *connection, uint
 
 /* --- repeat and fill ------------------------------------------------------------------------- */
 
-static void read_request(struct load *load) {
+static void read_request(struct load *load, bool picks) {
     struct buffer *request = &load->request;
     ssize_t size;
     while ((size = read(STDIN_FILENO, buffer_reserve(request, READ_SIZE), READ_SIZE)) > 0)
         request->size += (size_t)size;
     if (size < 0) fail("read");
-    for (size_t at = 0; at + DIGITS <= request->size; at++) {
-        if (request->data[at] != '#' && request->data[at] != '@') continue;
-        buffer_append(&load->places, &at, sizeof(at));
-        at += DIGITS - 1;
-    }
     redisReader *reader = redisReaderCreateWithFunctions(NULL);
     CHECK(redisReaderFeed(reader, (const char *)request->data, request->size) == REDIS_OK);
     void *command;
@@ -227,11 +225,22 @@ static void read_request(struct load *load) {
         load->commands += 1;
     redisReaderFree(reader);
     CHECK(load->commands > 0);
+    if (picks) {
+        load->variants = load->commands;
+        load->commands = 1;
+        request->size /= load->variants;
+    }
+    for (size_t at = 0; at + DIGITS <= request->size; at++) {
+        if (request->data[at] != '#' && request->data[at] != '@') continue;
+        buffer_append(&load->places, &at, sizeof(at));
+        at += DIGITS - 1;
+    }
 }
 
 static void append_request(struct load *load, struct buffer *output) {
     uint64_t own = load->counts_up ? load->issued : random_below(&load->random, load->keys);
-    buffer_append_bytes(output, buffer_bytes(&load->request));
+    uint64_t variant = load->variants == 0 ? 0 : random_below(&load->random, load->variants);
+    buffer_append(output, load->request.data + variant * load->request.size, load->request.size);
     char *request = (char *)output->data + output->size - load->request.size;
     for (size_t i = 0; i < load->places.size / sizeof(size_t); i++) {
         char *digits = request + ((const size_t *)load->places.data)[i];
@@ -259,7 +268,7 @@ static const struct {
 } kinds[] = {
     {"mix", append_mix, mix_answered},        {"watch", append_watch, watch_answered},
     {"hand", append_hand, hand_answered},     {"repeat", append_repeat, repeat_answered},
-    {"fill", append_repeat, repeat_answered},
+    {"fill", append_repeat, repeat_answered}, {"pick", append_repeat, repeat_answered},
 };
 
 /* --- a run ----------------------------------------------------------------------------------- */
@@ -325,7 +334,7 @@ int main(int argument_count, char **arguments) {
                         .epoll = epoll_create1(EPOLL_CLOEXEC)};
     choose_kind(&load, arguments[1]);
     load.counts_up = strcmp(arguments[1], "fill") == 0;
-    if (load.append == append_repeat) read_request(&load);
+    if (load.append == append_repeat) read_request(&load, strcmp(arguments[1], "pick") == 0);
     /* With the same numbers, a second run would find the keys that it is meant to create. */
     random_init(&load.random, (uint64_t)getpid());
     memset(buffer_reserve(&load.value, load.value_size), 'x', load.value_size);

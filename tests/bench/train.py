@@ -25,8 +25,9 @@ def train(server, count, cases):
     try:
         for case in cases:
             requests = case.load.clients * case.load.pipeline * PIPELINES
-            commands = [command for _ in range(requests) for command in broad.commands_of(
-                case.request, *(f"{numbers.randrange(case.numbers):012d}" for _ in "#@"))]
+            variants = broad.variants_of(case)
+            commands = [command for at in range(requests) for command in broad.commands_of(
+                variants[at % len(variants)], *(f"{numbers.randrange(case.numbers):012d}" for _ in "#@"))]
             with broad.prepared(cluster, case._replace(idle_clients=0)):
                 for node in [cluster.leader(), *cluster.followers()[:1]]:
                     with node.connect() as connection:

@@ -87,7 +87,7 @@ static void publish_to_others(struct storages *storages, const struct topic *cha
 static const struct topic *find_event_channel(const struct storages *storages,
                                               struct bytes channel) {
     struct buffer name = {0};
-    buffer_append_bytes(&name, BYTES("__pubsub__:"));
+    buffer_append_bytes(&name, EVENT_CHANNEL_PREFIX);
     buffer_append_bytes(&name, channel);
     const struct topic *topic =
         table_get(storages->emitter->topics[TOPIC_CHANNEL], buffer_bytes(&name));
@@ -112,7 +112,7 @@ static void describe(const struct emitter *emitter, const struct subscription_ev
 
 void event_channel_publish_subscription(struct storages *storages,
                                         const struct subscription_event *event) {
-    if (storages->level < LEVEL_OF_REDIS_8) return;
+    if (storages->level < LEVEL_OF_REDIS_8 || storages->emitter->event_channels == 0) return;
     const struct topic *topic = find_event_channel(storages, event->channel);
     if (topic == NULL) return;
     struct buffer text = {0};

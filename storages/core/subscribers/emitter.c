@@ -31,14 +31,41 @@ struct emitter *emitter_create(uint64_t *rolling_digest, uint64_t hash_seed,
 
 /* --- one subscription ------------------------------------------------------------------------ */
 
+static struct table *take_table(const struct emitter *emitter, struct spare_tables *spare,
+                                table_key_function *key) {
+    return spare->count > 0 ? spare->at[--spare->count] : table_create(key, emitter->hash_seed);
+}
+
+static void give_table(struct spare_tables *spare, struct table *table) {
+    enum { SMALL_BYTES = 256 };
+    if (spare->count < COUNT_OF(spare->at) && table_size(table) == 0 &&
+        table_memory(table) <= SMALL_BYTES)
+        spare->at[spare->count++] = table;
+    else
+        table_destroy(table);
+}
+
+static void clear_spare_tables(struct spare_tables *spare) {
+    while (spare->count > 0)
+        table_destroy(spare->at[--spare->count]);
+}
+
+static bool is_event_channel(enum topic_kind kind, const struct topic *topic) {
+    struct bytes prefix = EVENT_CHANNEL_PREFIX;
+    return kind == TOPIC_CHANNEL &&
+           bytes_equal(bytes_slice(topic_key(topic), 0, prefix.size), prefix);
+}
+
 struct topic *topic_open(struct emitter *emitter, enum topic_kind kind, struct bytes name) {
     struct topic *topic = table_get(emitter->topics[kind], name);
     if (topic != NULL) return topic;
     topic = memory_allocate(sizeof(*topic) + name.size);
-    *topic = (struct topic){.subscribers = table_create(subscriber_key, emitter->hash_seed),
+    *topic = (struct topic){.subscribers =
+                                take_table(emitter, &emitter->spare_of_subscribers, subscriber_key),
                             .size = (uint32_t)name.size};
     if (name.size > 0) memcpy(topic->name, name.data, name.size);
     (void)table_add(emitter->topics[kind], topic);
+    emitter->event_channels += is_event_channel(kind, topic);
     if (kind == TOPIC_SHARDED) channel_slots_add(emitter, topic);
     return topic;
 }
@@ -54,20 +81,20 @@ struct subscriber *subscriber_open(struct emitter *emitter, struct subscriber_id
     subscriber->id = id;
     subscriber->metadata = NULL;
     for (int kind = 0; kind < TOPIC_KINDS; kind++)
-        subscriber->topics[kind] = table_create(topic_key, emitter->hash_seed);
+        subscriber->topics[kind] = take_table(emitter, &emitter->spare_of_topics, topic_key);
     (void)table_add(emitter->subscribers, subscriber);
     return subscriber;
 }
 
-static void topic_release(struct topic *topic) {
-    table_destroy(topic->subscribers);
+static void topic_release(struct emitter *emitter, struct topic *topic) {
+    give_table(&emitter->spare_of_subscribers, topic->subscribers);
     memory_release(topic);
 }
 
-static void subscriber_release(struct subscriber *subscriber) {
+static void subscriber_release(struct emitter *emitter, struct subscriber *subscriber) {
     metadata_clear(subscriber);
     for (int kind = 0; kind < TOPIC_KINDS; kind++)
-        table_destroy(subscriber->topics[kind]);
+        give_table(&emitter->spare_of_topics, subscriber->topics[kind]);
     memory_release(subscriber);
 }
 
@@ -133,13 +160,14 @@ static void topic_leave(struct emitter *emitter, enum topic_kind kind, struct to
     if (table_size(topic->subscribers) > 0) return;
     take_out(emitter->topics[kind], topic_key(topic));
     if (kind == TOPIC_SHARDED) channel_slots_remove(topic);
-    topic_release(topic);
+    emitter->event_channels -= is_event_channel(kind, topic);
+    topic_release(emitter, topic);
 }
 
 static void subscriber_release_if_idle(struct emitter *emitter, struct subscriber *subscriber) {
     if (subscriber_count_all(subscriber) > 0) return;
     take_out(emitter->subscribers, subscriber_key(subscriber));
-    subscriber_release(subscriber);
+    subscriber_release(emitter, subscriber);
 }
 
 void emitter_unsubscribe(struct emitter *emitter, struct subscriber *subscriber,
@@ -204,13 +232,15 @@ void emitter_remove_origin(struct emitter *emitter, uint64_t origin) {
 void emitter_destroy(struct emitter *emitter) {
     if (emitter == NULL) return;
     for (uint32_t i = 0; i < table_size(emitter->subscribers); i++)
-        subscriber_release(table_at(emitter->subscribers, i));
+        subscriber_release(emitter, table_at(emitter->subscribers, i));
     table_destroy(emitter->subscribers);
     for (int kind = 0; kind < TOPIC_KINDS; kind++) {
         for (uint32_t i = 0; i < table_size(emitter->topics[kind]); i++)
-            topic_release(table_at(emitter->topics[kind], i));
+            topic_release(emitter, table_at(emitter->topics[kind], i));
         table_destroy(emitter->topics[kind]);
     }
+    clear_spare_tables(&emitter->spare_of_topics);
+    clear_spare_tables(&emitter->spare_of_subscribers);
     memory_release(emitter->slots);
     memory_release(emitter);
 }
@@ -260,6 +290,7 @@ uint64_t emitter_digest(const struct emitter *emitter) {
 void emitter_check(const struct emitter *emitter) {
     table_check(emitter->subscribers);
     uint64_t subscriptions[TOPIC_KINDS] = {0};
+    uint32_t event_channels = 0;
     for (uint32_t i = 0; i < table_size(emitter->subscribers); i++) {
         const struct subscriber *subscriber = table_at(emitter->subscribers, i);
         CHECK(subscriber_count_all(subscriber) > 0);
@@ -282,9 +313,11 @@ void emitter_check(const struct emitter *emitter) {
             CHECK(kind != TOPIC_SHARDED || *topic->link_in_slot == topic);
             CHECK(table_size(topic->subscribers) <= subscriptions[kind]);
             subscriptions[kind] -= table_size(topic->subscribers);
+            event_channels += is_event_channel(kind, topic);
         }
         CHECK(subscriptions[kind] == 0);
     }
+    CHECK(event_channels == emitter->event_channels);
 }
 
 uint32_t emitter_topics(const struct emitter *emitter, enum topic_kind kind) {

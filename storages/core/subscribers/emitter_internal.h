@@ -78,6 +78,16 @@ struct subscriber {
     struct table *metadata;            /* by channel name (metadata.c); NULL if there is none */
 };
 
+/* Many programs subscribe for each request, and creating the tables would be a large part of the
+ * cost. So small ones are used again. They are empty, and no part of the state. */
+struct spare_tables {
+    struct table *at[192];
+    uint32_t count;
+};
+
+/* A channel with this prefix gets the subscription events of the channel that follows it. */
+#define EVENT_CHANNEL_PREFIX BYTES("__pubsub__:")
+
 struct emitter {
     uint64_t *rolling_digest; /* lent */
     uint64_t hash_seed;
@@ -89,6 +99,8 @@ struct emitter {
     struct table *subscribers;
     struct topic **slots; /* each slot's list; node-local; NULL until there is a sharded channel */
     bool has_script_publisher; /* node-local */
+    uint32_t event_channels;   /* of topics[TOPIC_CHANNEL]: those with EVENT_CHANNEL_PREFIX */
+    struct spare_tables spare_of_topics, spare_of_subscribers; /* by the kind of their entries */
 };
 
 /* Keys of the tables. */

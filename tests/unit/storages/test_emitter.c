@@ -217,6 +217,27 @@ static void ignore_event(struct storages *storages, const struct subscription_ev
     (void)event;
 }
 
+Test(emitter, keeps_only_some_small_tables_for_later_subscribers) {
+    enum { CLIENTS = 1000 };
+    uint64_t rolling = 0;
+    struct emitter *emitter =
+        emitter_create(&rolling, 7, (struct emitter_observer){ignore_event, NULL});
+    for (uint64_t client = 0; client < CLIENTS; client++)
+        emitter_subscribe(emitter, (struct subscriber_id){1, client}, TOPIC_CHANNEL, BYTES("all"));
+    emitter_remove_origin(emitter, 1);
+    const struct spare_tables *spare = &emitter->spare_of_topics;
+    cr_expect_eq(spare->count, COUNT_OF(spare->at));
+    for (uint32_t i = 0; i < emitter->spare_of_subscribers.count; i++)
+        cr_expect_leq(table_memory(emitter->spare_of_subscribers.at[i]), 256);
+
+    emitter_subscribe(emitter, (struct subscriber_id){2, 1}, TOPIC_CHANNEL, BYTES("other"));
+    cr_expect_eq(spare->count, COUNT_OF(spare->at) - TOPIC_KINDS);
+    cr_expect(emitter_has_subscription(emitter, 2, 1, TOPIC_CHANNEL, BYTES("other")));
+    cr_expect_not(emitter_has_subscription(emitter, 2, 1, TOPIC_CHANNEL, BYTES("all")));
+    emitter_check(emitter);
+    emitter_destroy(emitter);
+}
+
 static bool loads(struct bytes saved, uint64_t *digest) {
     uint64_t rolling = 0;
     struct emitter *emitter =

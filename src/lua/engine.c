@@ -20,7 +20,6 @@ enum {
     BYTES_PER_UNIT = 16,     /* copied by the processor */
     REGION_KEPT = 4 << 20,   /* bytes of the region that stay in memory between runs */
     REGION_OPENED = 1 << 20, /* at first */
-    IMAGES_SIZE_MAX = 64 << 20,
 };
 
 static void on_count(lua_State *lua, lua_Debug *activation) {
@@ -89,10 +88,13 @@ static int on_panic(lua_State *lua) {
  */
 
 /* The next collection begins at COLLECT_FROM, or later if much is held already. */
+static int collector_pause(lua_State *lua) {
+    uint64_t pause = COLLECT_FROM / (engine_of(lua)->heap->held / 100);
+    return pause > COLLECT_PAUSE ? (int)pause : COLLECT_PAUSE;
+}
+
 void engine_settle(lua_State *lua) {
-    uint64_t held = engine_of(lua)->heap->held;
-    uint64_t pause = COLLECT_FROM / (held / 100);
-    lua_gc(lua, LUA_GCSETPAUSE, pause > COLLECT_PAUSE ? (int)pause : COLLECT_PAUSE);
+    lua_gc(lua, LUA_GCSETPAUSE, collector_pause(lua));
     /* Each collection changes a mark in all objects, and the next one changes it back: so most of
      * the base image stays as it is. */
     lua_gc(lua, LUA_GCCOLLECT, 0);
@@ -156,7 +158,7 @@ struct engine *engine_create(const struct engine_config *config) {
     open_region(engine, REGION_OPENED);
     engine->heap = heap_begin(engine->heap, 0, config->memory, engine_region_size(engine));
     engine->heap->counts_steps = config->level >= LEVEL_OF_LIMITS;
-    engine->images = images_create(IMAGES_SIZE_MAX);
+    engine->images = images_create();
     make_base(engine);
     return engine;
 }
@@ -194,6 +196,7 @@ uint64_t engine_images_size(const struct engine *engine) {
 
 void engine_drop_images(struct engine *engine) {
     images_clear(engine->images);
+    engine->has_compiled = false;
 }
 
 void engine_drop_image(struct engine *engine, struct bytes name) {
@@ -212,6 +215,7 @@ void engine_plant_leftover(struct engine *engine) {
 }
 
 static void restore(struct engine *engine, const struct image *image) {
+    engine->has_compiled = false;
     if (INJECTED(engine->keeps_leftover, true)) {
         engine->keeps_leftover = false;
         return;
@@ -236,16 +240,43 @@ static void release_memory(struct engine *engine) {
     release_if_large(&engine->lengths);
 }
 
+// NOLINTNEXTLINE(bugprone-reserved-identifier): Lua's name
+void luaH_free(lua_State *lua, struct object_head *table);
+
+/* Has exactly the effect of engine_settle(), whose visits of the libraries take longer than
+ * compiling a short text. The compiler's only garbage is the table in which each function has
+ * collected its constants. All its strings are constants or names of variables. */
+static void settle_compiled(lua_State *lua, const struct object_head *newest_before) {
+    struct global_head *global = thread_of(lua)->global;
+    size_t pause = (size_t)collector_pause(lua);
+    for (struct object_head **link = &global->objects, *object;
+         (object = *link) != newest_before;) {
+        if (object->type == LUA_TTABLE) {
+            *link = object->next;
+            luaH_free(lua, object);
+        } else {
+            link = &object->next;
+        }
+    }
+    global->estimate = global->total;
+    global->threshold = global->total / 100 * pause;
+}
+
 /* Debian's compiler lacks later corrections: nothing is collected while it works, and the chunk's
  * name is a constant. */
 static int compile(lua_State *lua) {
     const struct engine_program *program = lua_touserdata(lua, 1);
     lua_gc(lua, LUA_GCSTOP, 0);
     const char *name = program->is_library ? "@user_function" : "@user_script";
+    const struct value *stack = thread_of(lua)->base;
+    const struct object_head *newest = thread_of(lua)->global->objects;
     if (luaL_loadbuffer(lua, program->text.data, program->text.size, name) != 0)
         return lua_error(lua);
     lua_rawseti(lua, LUA_REGISTRYINDEX, SLOT_PROGRAM);
-    engine_settle(lua);
+    if (thread_of(lua)->base == stack)
+        settle_compiled(lua, newest);
+    else
+        engine_settle(lua); /* It may shrink the stack, which deep nesting has grown. */
     return 0;
 }
 
@@ -315,11 +346,16 @@ static bool fill_heap(struct engine *engine, const struct engine_program *progra
     return is_loaded;
 }
 
+/* It stays until the next one, however large it is. */
 static const struct image *keep_image(struct engine *engine, struct bytes name,
                                       struct growth_watch *watch) {
     if (watch != NULL) growth_watch_expect(watch, engine->heap->top - BASE_TOP);
     struct image *image =
         image_create(engine->heap, BASE_TOP, (engine->heap->top + 63) & ~63ull, engine->base);
+    const struct engine_config *config = &engine->config;
+    uint64_t max =
+        config->images_max == NULL ? ENGINE_IMAGES_BYTES : config->images_max(config->owner);
+    images_shrink(engine->images, max > image->held ? max - image->held : 0);
     images_add(engine->images, name, image);
     return image;
 }
@@ -337,6 +373,16 @@ static const struct image *image_of(struct engine *engine, const struct engine_p
 bool engine_compile(struct engine *engine, const struct engine_program *program,
                     struct reply *reply) {
     return image_of(engine, program, NULL, reply) != NULL;
+}
+
+bool engine_compile_for_run(struct engine *engine, const struct engine_program *program,
+                            struct reply *reply) {
+    if (images_find(engine->images, program->name) != NULL) return true;
+    bool is_compiled = fill_heap(engine, program, (struct engine_room){0}, reply);
+    memcpy(engine->compiled, program->name.data, sizeof(engine->compiled));
+    engine->has_compiled = is_compiled && engine->heap->top <= REGION_KEPT;
+    release_memory(engine);
+    return is_compiled;
 }
 
 bool engine_load(struct engine *engine, const struct engine_program *program,
@@ -486,15 +532,25 @@ static void reply_stopped(const struct engine *engine, enum engine_outcome outco
                       "stays");
 }
 
-void engine_run(struct engine *engine, struct engine_run *run) {
+/* False after an error reply. */
+static bool prepare_heap(struct engine *engine, const struct engine_run *run) {
+    if (UNLIKELY(engine->has_compiled) &&
+        bytes_equal(run->program.name, bytes_of(engine->compiled, sizeof(engine->compiled)))) {
+        engine->has_compiled = false;
+        return true;
+    }
     const struct image *image = image_of(engine, &run->program, run->host->room.watch, run->reply);
-    if (image == NULL) {
+    if (image != NULL) restore(engine, image);
+    return image != NULL;
+}
+
+void engine_run(struct engine *engine, struct engine_run *run) {
+    if (!prepare_heap(engine, run)) {
         run->outcome = ENGINE_FAILED;
         run->budget_left = run->budget;
         run->memory_reached = run->spent = 0;
         return;
     }
-    restore(engine, image);
     engine->run = run;
     engine->budget = run->budget;
     engine_plan_interrupt(engine);

@@ -20,6 +20,18 @@ static void destroy(void *object) {
     memory_release(runner);
 }
 
+/* Enough for all stored scripts if the node has the memory. The images of programs that no longer
+ * exist must not fill a large node. */
+static uint64_t images_max(void *storages) {
+    enum { BYTES_PER_SCRIPT = 4096, BYTES_PER_TEXT_BYTE = 16 };
+    const struct scripts *scripts = storages_scripts(storages);
+    uint64_t room = storages_script_watch(storages)->images_room;
+    uint64_t wanted = ENGINE_IMAGES_BYTES + BYTES_PER_TEXT_BYTE * scripts->size +
+                      BYTES_PER_SCRIPT * (uint64_t)scripts_count(scripts);
+    if (room == 0) return ENGINE_IMAGES_BYTES;
+    return wanted < room ? wanted : room;
+}
+
 struct runner *runner_of(struct storages *storages) {
     struct runner *runner = storages_engine(storages);
     const struct storages_settings *settings = storages_settings(storages);
@@ -41,6 +53,8 @@ struct runner *runner_of(struct storages *storages) {
             return runner;
         storages_set_engine(storages, NULL, NULL); /* Two can't have one region. */
     }
+    wanted.images_max = images_max;
+    wanted.owner = storages;
     runner = memory_allocate_zeroed(sizeof(*runner));
     runner->engine = engine_create(&wanted);
     storages_set_engine(storages, runner, destroy);

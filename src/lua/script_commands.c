@@ -65,9 +65,13 @@ static bool remember(struct command_call *call, const struct source *source, boo
     /* Compiling a short text takes less memory than every script may use. */
     enum { SHORT_TEXT_BYTES = 64 << 10 };
     struct engine_room room = caller_room(call->storages);
-    bool is_compiled = source->text.size <= SHORT_TEXT_BYTES || room.limit == NULL
-                           ? engine_compile(engine, &program, call->reply)
-                           : engine_load(engine, &program, room, NULL, call->reply);
+    bool is_short = source->text.size <= SHORT_TEXT_BYTES, is_compiled;
+    if (is_short && is_evictable && !call->only_reads)
+        is_compiled = engine_compile_for_run(engine, &program, call->reply);
+    else if (is_short || room.limit == NULL)
+        is_compiled = engine_compile(engine, &program, call->reply);
+    else
+        is_compiled = engine_load(engine, &program, room, NULL, call->reply);
     if (!is_compiled) return false;
     if (call->only_reads) {
         call->to_be_logged = true;

@@ -92,7 +92,7 @@ PURE_FUNCTIONS_OF = {
 # What a whole folder may call besides: Lua has no state but what lies in its lua_State, and results
 # of 128 bits are exact enough to be rounded to the same double everywhere.
 PURE_NAMES_IN = {
-    "src/lua": re.compile(r"lua[LKMOS]?_\w+|__real_lua\w+|_setjmp|longjmp|\w+f128|__\w+tf\w*"),
+    "src/lua": re.compile(r"lua[HLKMOS]?_\w+|__real_lua\w+|_setjmp|longjmp|\w+f128|__\w+tf\w*"),
 }
 
 # What the compiler turns into instructions, so that no object shows a name.

@@ -69,7 +69,12 @@ struct engine_config {
     bool reports_redis_8; /* in redis.REDIS_VERSION */
     /* The most for loading a library, whatever room the caller has. */
     struct engine_room library_room;
+    /* The limit for all images, which is read whenever one is added. NULL: ENGINE_IMAGES_BYTES. */
+    uint64_t (*images_max)(void *owner);
+    void *owner;
 };
+enum { ENGINE_IMAGES_BYTES = 64 << 20 };
+
 struct engine *engine_create(const struct engine_config *config);
 void engine_destroy(struct engine *engine); /* NULL is allowed. */
 const struct engine_config *engine_config(const struct engine *engine);
@@ -83,6 +88,9 @@ struct engine_program {
 /* False after an error reply: it can't be compiled. */
 bool engine_compile(struct engine *engine, const struct engine_program *program,
                     struct reply *reply) MUST_USE;
+/* The same for a script that runs next, and perhaps never again. Its second run makes the image. */
+bool engine_compile_for_run(struct engine *engine, const struct engine_program *program,
+                            struct reply *reply) MUST_USE;
 
 /* Is told what a library registers. Everything is lent for the call. */
 struct engine_listener {

@@ -33,6 +33,8 @@ struct engine {
     struct image *base;
     bool keeps_leftover; /* once: engine_plant_leftover() */
     struct images *images;
+    bool has_compiled; /* the heap holds the program `compiled`, which has not run yet */
+    char compiled[SHA1_TEXT_SIZE];
     lua_CFunction sort; /* table.sort, for variables.c */
 
     struct engine_listener *listener; /* while a library is loaded; or NULL */

@@ -20,6 +20,12 @@ static uint32_t class_of(size_t size, size_t *rounded) {
     return HEAP_FINE_SIZE / 16 + (shift - 7) * 4 + (uint32_t)(*rounded >> shift) - 4;
 }
 
+static uint64_t size_of_class(uint32_t class) {
+    if (class <= HEAP_FINE_SIZE / 16) return (uint64_t) class * 16;
+    uint32_t coarse = class - HEAP_FINE_SIZE / 16;
+    return (uint64_t)(4 + coarse % 4) << (7 + coarse / 4);
+}
+
 struct heap *heap_begin(void *region, uint64_t reserved, uint64_t most, uint64_t reach) {
     CHECK((uintptr_t)region % HEAP_REACH == 0 && reach <= HEAP_REACH);
     struct heap *heap = region;
@@ -57,4 +63,15 @@ void *heap_resize(struct heap *heap, void *block, size_t old_size, size_t size) 
     }
     heap->held += size - old_size;
     return moved;
+}
+
+void heap_visit_unused(const struct heap *heap,
+                       void (*visit)(void *context, uint64_t begin, uint64_t end), void *context) {
+    for (uint32_t class = 1; class < HEAP_CLASSES; class ++) {
+        for (uint32_t place = heap->free[class]; place != 0;) {
+            uint64_t begin = (uint64_t)place * 16;
+            visit(context, begin + sizeof(place), begin + size_of_class(class));
+            memcpy(&place, (const char *)heap + begin, sizeof(place));
+        }
+    }
 }

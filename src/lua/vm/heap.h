@@ -34,7 +34,11 @@ struct heap *heap_begin(void *region, uint64_t reserved, uint64_t most, uint64_t
  * met. A size of 0 frees, and gives NULL. */
 void *heap_resize(struct heap *heap, void *block, size_t old_size, size_t size);
 
-/* Part of the two functions around it. NULL if the region has no room. */
+/* Calls `visit` with the offsets of each free block's bytes that the heap itself does not read. */
+void heap_visit_unused(const struct heap *heap,
+                       void (*visit)(void *context, uint64_t begin, uint64_t end), void *context);
+
+/* Part of heap_resize() and heap_allocate_small(). NULL if the region has no room. */
 static inline void *heap_take(struct heap *heap, uint32_t class, size_t rounded) {
     uint32_t place = heap->free[class];
     if (place != 0) {

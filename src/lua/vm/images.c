@@ -1,5 +1,5 @@
-/* images.c: a table beside a list in the order of use. An image's bytes are the numbers of the
- * lines that differ from the base, these lines, and what lies behind the base. */
+/* images.c: a table beside a list in the order of use. An image's bytes are its spans, and then
+ * their lines. */
 #include "src/lua/vm/images.h"
 
 #include "base/memory.h"
@@ -8,52 +8,79 @@
 struct images {
     struct table *table;
     struct image *newest, *oldest;
-    uint64_t size, size_max;
+    uint64_t size;
 };
 
 enum { LINE = 64 };
 _Static_assert(sizeof(struct image) % LINE == 0, "the padding completes a cache line");
 
-static uint32_t count_changed(const char *region, const struct image *base) {
-    uint32_t count = 0;
+struct span {
+    uint32_t first, count; /* lines */
+};
+
+static uint64_t size_of_spans(uint32_t count) {
+    return (count * sizeof(struct span) + LINE - 1) & ~(uint64_t)(LINE - 1);
+}
+
+static const char *lines_of(const struct image *image) {
+    return image->bytes + size_of_spans(image->span_count);
+}
+
+/* The rest of a free block is as arbitrary as the memory above the heap's top. */
+static void omit_free_block(void *is_kept, uint64_t begin, uint64_t end) {
+    uint64_t first = (begin + LINE - 1) / LINE, last = end / LINE;
+    if (first < last) memset((bool *)is_kept + first, false, last - first);
+}
+
+/* Returns a flag for each line, and one more that is false. The caller releases them. */
+static bool *choose_lines(const struct heap *heap, uint64_t begin, uint64_t size,
+                          const struct image *base) {
+    bool *is_kept = memory_allocate_zeroed(size / LINE + 1);
+    memset(is_kept + begin / LINE, true, (size - begin) / LINE);
+    if (base == NULL) return is_kept;
+    const char *original = lines_of(base);
     for (uint64_t at = 0; at < base->size; at += LINE)
-        count += memcmp(region + at, base->bytes + at, LINE) != 0;
-    return count;
+        is_kept[at / LINE] = memcmp((const char *)heap + at, original + at, LINE) != 0;
+    heap_visit_unused(heap, omit_free_block, is_kept);
+    return is_kept;
 }
 
-static uint64_t size_of_numbers(uint32_t count) {
-    return (count * sizeof(uint32_t) + LINE - 1) & ~(uint64_t)(LINE - 1);
-}
-
-struct image *image_create(const void *region, uint64_t begin, uint64_t size,
+struct image *image_create(const struct heap *heap, uint64_t begin, uint64_t size,
                            const struct image *base) {
     CHECK(size % LINE == 0 && begin <= size && (base == NULL || base->size <= begin));
-    const char *from = region;
-    uint32_t count = base == NULL ? 0 : count_changed(from, base);
-    uint64_t shared = base == NULL ? 0 : base->size;
-    uint64_t held = size_of_numbers(count) + (uint64_t)count * LINE + size - begin;
-    struct image *image = memory_allocate(sizeof(*image) + held);
-    *image = (struct image){.begin = begin, .size = size, .held = held, .line_count = count};
-    uint32_t *numbers = (uint32_t *)(void *)image->bytes;
-    char *to = image->bytes + size_of_numbers(count);
-    for (uint64_t at = 0; at < shared; at += LINE) {
-        if (memcmp(from + at, base->bytes + at, LINE) == 0) continue;
-        *numbers++ = (uint32_t)(at / LINE);
-        memcpy(to, from + at, LINE);
-        to += LINE;
+    bool *is_kept = choose_lines(heap, begin, size, base);
+    uint32_t line_count = (uint32_t)(size / LINE), kept_count = 0, span_count = 0;
+    for (uint32_t line = 0; line < line_count; line++) {
+        kept_count += is_kept[line];
+        span_count += is_kept[line] & !is_kept[line + 1];
     }
-    memcpy(to, from + begin, size - begin);
+    uint64_t held = size_of_spans(span_count) + (uint64_t)kept_count * LINE;
+    struct image *image = memory_allocate(sizeof(*image) + held);
+    *image = (struct image){.size = size, .held = held, .span_count = span_count};
+    struct span *spans = (struct span *)(void *)image->bytes;
+    char *to = image->bytes + size_of_spans(span_count);
+    for (uint32_t i = 0, line = 0; i < span_count; i++) {
+        while (!is_kept[line])
+            line++;
+        uint32_t first = line;
+        while (is_kept[line])
+            line++;
+        spans[i] = (struct span){first, line - first};
+        memcpy(to, (const char *)heap + (size_t)first * LINE, (size_t)spans[i].count * LINE);
+        to += (size_t)spans[i].count * LINE;
+    }
+    memory_release(is_kept);
     return image;
 }
 
-void image_restore(const struct image *image, const struct image *base, void *region) {
-    char *to = region;
-    const uint32_t *numbers = (const uint32_t *)(const void *)image->bytes;
-    const char *from = image->bytes + size_of_numbers(image->line_count);
-    if (image != base) memcpy(to, base->bytes, base->size);
-    for (uint32_t i = 0; i < image->line_count; i++, from += LINE)
-        memcpy(to + (uint64_t)numbers[i] * LINE, from, LINE);
-    memcpy(to + image->begin, from, image->size - image->begin);
+void image_restore(const struct image *image, const struct image *base, struct heap *heap) {
+    const struct span *spans = (const struct span *)(const void *)image->bytes;
+    const char *from = lines_of(image);
+    if (image != base) memcpy(heap, lines_of(base), base->size);
+    for (uint32_t i = 0; i < image->span_count; i++) {
+        memcpy((char *)heap + (size_t)spans[i].first * LINE, from, (size_t)spans[i].count * LINE);
+        from += (size_t)spans[i].count * LINE;
+    }
 }
 
 static struct bytes name_of(const void *entry) {
@@ -61,10 +88,9 @@ static struct bytes name_of(const void *entry) {
     return bytes_of(image->name, sizeof(image->name));
 }
 
-struct images *images_create(uint64_t size_max) {
+struct images *images_create(void) {
     struct images *images = memory_allocate_zeroed(sizeof(*images));
     images->table = table_create(name_of, 0);
-    images->size_max = size_max;
     return images;
 }
 
@@ -126,9 +152,6 @@ void images_add(struct images *images, struct bytes name, struct image *image) {
     (void)table_add(images->table, image);
     link_newest(images, image);
     images->size += image->held;
-    /* The new one stays, however large it is. */
-    while (images->size > images->size_max && images->oldest != image)
-        drop(images, images->oldest);
 }
 
 uint64_t images_size(const struct images *images) {

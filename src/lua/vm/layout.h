@@ -1,8 +1,8 @@
 /* layout.h: the internal structures of Lua 5.1, whose headers Debian does not install.
  *
  * Only engine_of() and the files that replace functions of the interpreter use them (costs.c,
- * lookups.c, interning.c), variables.c and the arguments of redis.call. The probe (probe.h) notices
- * a Lua whose layout differs. */
+ * lookups.c, interning.c), engine.c, variables.c and the arguments of redis.call. The probe
+ * (probe.h) notices a Lua whose layout differs. */
 #pragma once
 
 #include <lua.h>
@@ -90,6 +90,10 @@ struct global_head {
     unsigned char current_white, collector_state;
     int swept_list;
     struct object_head *objects; /* all but the strings, the newest first */
+    void *swept_object, *gray, *gray_again, *weak, *finalized;
+    char *scratch;
+    size_t scratch_used, scratch_size;
+    size_t threshold, total, estimate; /* bytes; the collector starts at the threshold */
 };
 
 struct thread_head {

@@ -17,6 +17,7 @@
 #include "src/server/state/server_state.h"
 #include "storages/core/effects/effects.h"
 #include "storages/core/keyspace/allowance.h"
+#include "storages/core/scripts/scripts.h"
 
 /* No process fills memory faster than ROOM_PER_INTERVAL bytes in one interval. */
 enum { LOOK_INTERVAL_US = 1000, ROOM_PER_INTERVAL = 32 << 20 };
@@ -117,7 +118,9 @@ static bool limit_shard_queues(struct server *server, uint64_t bytes) {
 
 static bool drop_compiled_scripts(struct server *server, uint64_t bytes) {
     (void)bytes;
-    enum { KEPT_SHARE = 8 };
+    enum { KEPT_SHARE = 8, ROOM_SHARE = 4 /* of the free memory and their own */ };
+    storages_script_watch(storages_of(server))->images_room = larger(
+        (server_images_memory(server) + spare_of(server)) / ROOM_SHARE, BUFFER_MINIMUM_BYTES);
     uint64_t max = maxmemory_of(server),
              kept = within_free(server, server_images_reserve(server), KEPT_SHARE);
     bool is_due = (max != 0 && server_counted_memory(server) > max) || is_under_pressure(server);

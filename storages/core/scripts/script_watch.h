@@ -29,4 +29,5 @@ struct script_watch {
     /* A limit has stopped a logged script, whose changes need a rollback. */
     void (*rolls_back)(void *driver, const struct running_script *script);
     void *driver;
+    uint64_t images_room; /* bytes that the node can spare for compiled programs; 0: unknown */
 };

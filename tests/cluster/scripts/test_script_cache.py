@@ -1,5 +1,6 @@
 """The cache of EVAL scripts: which scripts stay, and that they do not displace keys."""
 import hashlib
+import re
 
 import pytest
 
@@ -67,6 +68,23 @@ def test_keys_stay(texts):
         expect_keys(client, "after the replay of SCRIPT LOAD")
         client.ask("SCRIPT FLUSH")
         expect(client.info("used_memory_scripts"), "0", "SCRIPT FLUSH frees texts and images")
+
+
+@pytest.mark.no_sanitizers  # They distort the free memory.
+@pytest.mark.parametrize("limit_mb, least_mb, most_mb", [(1024, 70, 256), (96, 4, 24)])
+def test_images_follow_the_memory_limit(limit_mb, least_mb, most_mb):
+    """A large node keeps all loaded scripts compiled. A small one gives them a quarter of its free memory, even within
+    one transaction."""
+    body = "local t = {" + "function() end," * 500 + "}"
+    with nodes.Cluster(build.SERVER, 1, ["--memory-limit", f"{limit_mb}mb"]) as (node,), Connection(node) as client:
+        texts = [f"{body} return {number}" for number in range(900)]
+        pipeline(client, [("SCRIPT", "LOAD", text) for text in texts])
+        pipeline(client, [["MULTI"], *(("EVALSHA", hashlib.sha1(text.encode()).hexdigest(), 0) for text in texts)])
+        client.do("INFO", "memory")
+        *results, info = client.do("EXEC")
+        expect(results, list(range(len(texts))), "the results")
+        images = int(re.search(r"used_memory_scripts_eval:(\d+)", info)[1]) - sum(map(len, texts))
+        check(least_mb << 20 < images < most_mb << 20, f"the images take {images >> 20} MB")
 
 
 @pytest.mark.parametrize("command, text", [("EVAL", "return redis.call('EXISTS', 'a')"), ("EVALSHA", "return 0"),

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hash.h"
 #include "base/memory.h"
 #include "base/random.h"
 #include "src/lua/probe.h"
@@ -303,6 +304,14 @@ static uint64_t number_of(const char *name, uint64_t otherwise) {
     return text == NULL ? otherwise : strtoull(text, NULL, 10);
 }
 
+static void compile_for_run(struct engine_box *box, const char *text) {
+    char name[SHA1_TEXT_SIZE];
+    sha1_text(bytes_of_text(text), name);
+    struct engine_program program = {bytes_of(name, sizeof(name)), bytes_of_text(text)};
+    struct reply nowhere = {.protocol = 2};
+    cr_assert(engine_compile_for_run(box->engine, &program, &nowhere), "%s", text);
+}
+
 Test(engine, history_does_not_count) {
     struct engine_box fresh, used;
     struct random random, chance;
@@ -316,6 +325,7 @@ Test(engine, history_does_not_count) {
     for (uint64_t i = 0, count = number_of("PROGRAMS", sized(500, 2000)); i < count; i++) {
         text.size = 0;
         write_program(&text, &random);
+        if (i % 3 == 0) compile_for_run(&used, text.data);
         if (i % 8 == 0)
             (void)engine_box_run(&used, vandals[random_below(&chance, COUNT_OF(vandals))]);
         if (i % 100 == 0) engine_drop_images(used.engine);
@@ -369,6 +379,57 @@ Test(engine, the_same_in_every_version) {
     engine_box_clear(&box);
 }
 
+/* Adds to `hash` what a run after this prefix can see of its heap: the addresses of new blocks, the
+ * bytes in use, and the moment of the first collection. */
+static uint64_t observe_heap(struct engine_box *box, const char *prefix, int count,
+                             const char *suffix, uint64_t hash) {
+    struct buffer text = {0};
+    for (int i = 0; i < count; i++)
+        buffer_append_format(&text, prefix, i, i);
+    for (int i = 0; i < count; i++)
+        buffer_append_format(&text, "%s", suffix);
+    buffer_append_format(&text, "local o, last = {}, 0 for i = 1, 30 do "
+                                "o[i] = tostring({('x'):rep(i * i):byte(1, i)}) end "
+                                "repeat local before = last local s = ('x'):rep(4000) .. last "
+                                "last = collectgarbage('count') until last < before "
+                                "return table.concat(o) .. last");
+    buffer_append_byte(&text, 0);
+    struct engine_run run = engine_box_run(box, text.data);
+    cr_expect_eq(run.outcome, ENGINE_DONE, "%s: %s", prefix, box->out.data);
+    buffer_clear(&text);
+    hash = hash_chain(hash, hash_bytes(buffer_bytes(&box->out), 0));
+    return hash_chain(hash, hash_chain(run.budget_left, run.memory_reached));
+}
+
+/* The values are those of releases that ran Lua's collector after every compilation. */
+Test(engine, a_compilation_leaves_the_heap_that_the_collector_would) {
+    static const struct {
+        const char *prefix, *suffix;
+    } shapes[] = {
+        {"local a%d = 'unused' and %d ", ""},
+        {"local function f%d(...) return arg, KEYS.field_%d, [[long]] end ", ""},
+        {"do local t = {} function t:m%d() for k in self do end end t.n = 2 ^ (t.n%d or 1) end ",
+         ""},
+        {"local function nested%d(p%d) ", "end "}, /* From 18 levels on, the stack grows. */
+        {"if not KEYS then return {x%d = 1.%d, 'a' .. 'b', function() end} end -- note\n", ""},
+    };
+    static const struct {
+        uint32_t level;
+        uint64_t hash;
+    } known[] = {{LEVEL_OF_SCRIPTS, 0x8ad6a9ccedd82386}, {LEVEL_OF_REDIS_8, 0xb400db7a1678e187}};
+    for (size_t i = 0; i < COUNT_OF(known); i++) {
+        struct engine_box box;
+        engine_box_init_at(&box, MEMORY, known[i].level);
+        uint64_t hash = 0;
+        for (size_t k = 0; k < COUNT_OF(shapes); k++)
+            for (int count = 1; count < 100; count *= 3)
+                hash = observe_heap(&box, shapes[k].prefix, count, shapes[k].suffix, hash);
+        cr_expect_eq(hash, known[i].hash, "level %u: %#llx", known[i].level,
+                     (unsigned long long)hash);
+        engine_box_clear(&box);
+    }
+}
+
 /* What nodes compare when they meet. A change of one of these values parts nodes of two releases:
  * what is new belongs to the next level, and has a new row here. */
 Test(engine, programs_come_to_the_same_at_each_level) {
@@ -409,6 +470,41 @@ Test(engine, small_programs_have_small_images) {
     }
     cr_expect_leq(engine_images_size(box.engine), 1000 * 6000, "%llu",
                   (unsigned long long)engine_images_size(box.engine));
+    engine_box_clear(&box);
+}
+
+Test(engine, an_image_omits_the_garbage_of_the_compiler) {
+    struct engine_box box;
+    engine_box_init(&box, MEMORY);
+    struct buffer text = {0};
+    for (int i = 0; i < 500; i++)
+        buffer_append_format(&text, "if ARGV[%d] == 'v%d' then return %d end ", i + 2, i, i);
+    buffer_append_byte(&text, 0);
+    struct engine_run run = engine_box_run(&box, text.data);
+    cr_expect_eq(run.outcome, ENGINE_DONE);
+    cr_expect_lt(engine_images_size(box.engine), run.memory_reached / 2);
+    buffer_clear(&text);
+    engine_box_clear(&box);
+}
+
+Test(engine, the_second_run_makes_the_image) {
+    static const char text[] = "KEYS[#KEYS + 1] = {} return tostring(KEYS[#KEYS]) .. #KEYS";
+    struct engine_box box;
+    engine_box_init(&box, MEMORY);
+    compile_for_run(&box, text);
+    struct engine_run first = engine_box_run(&box, text);
+    uint64_t reply = hash_bytes(buffer_bytes(&box.out), 0);
+    cr_expect_eq(engine_images_size(box.engine), 0);
+    struct engine_run second = engine_box_run(&box, text);
+    cr_expect_gt(engine_images_size(box.engine), 0);
+    cr_expect_eq(hash_bytes(buffer_bytes(&box.out), 0), reply);
+    cr_expect_eq(second.budget_left, first.budget_left);
+    cr_expect_eq(second.memory_reached, first.memory_reached);
+
+    compile_for_run(&box, "return 1");
+    cr_expect_eq(engine_box_run(&box, "return (").outcome, ENGINE_FAILED);
+    (void)engine_box_run(&box, "return 1");
+    cr_expect_str_eq(box.out.data, ":1\r\n", "a failed compilation has replaced it in the heap");
     engine_box_clear(&box);
 }
 

@@ -64,6 +64,34 @@ Test(heap, blocks_keep_their_bytes_and_equal_calls_give_equal_places) {
         region_destroy(regions[i]);
 }
 
+struct scribbler {
+    struct heap *heap;
+    uint64_t begin, end; /* of the last visit */
+};
+
+static void scribble(void *context, uint64_t begin, uint64_t end) {
+    struct scribbler *scribbler = context;
+    memset((char *)scribbler->heap + begin, 0xff, end - begin);
+    scribbler->begin = begin;
+    scribbler->end = end;
+}
+
+Test(heap, the_unused_bytes_are_a_free_block_without_its_link) {
+    void *region = region_create(REACH);
+    for (size_t size = 1; size < REACH / 4; size += 1 + size / 16) {
+        struct heap *heap = heap_begin(region, 0, REACH, REACH);
+        uint64_t begin = heap->top;
+        char *block = heap_resize(heap, NULL, 0, size);
+        (void)heap_resize(heap, block, size, 0);
+        struct scribbler scribbler = {heap};
+        heap_visit_unused(heap, scribble, &scribbler);
+        cr_assert(scribbler.begin == begin + 4 && scribbler.end == heap->top, "%zu", size);
+        cr_assert_eq(heap_resize(heap, NULL, 0, size), block);
+        cr_assert_eq(heap_resize(heap, NULL, 0, size), (char *)heap + scribbler.end);
+    }
+    region_destroy(region);
+}
+
 Test(heap, bounds) {
     void *region = region_create(REACH);
     struct heap *heap = heap_begin(region, 0, 10000, REACH);

@@ -32,6 +32,7 @@ import following
 import fragmentation
 import growth
 import instructions
+import interfaces
 import latency
 import libraries
 import limited
@@ -298,6 +299,7 @@ PARTS = {
     "http": scraping.measure_http,
     "replica": replicated.measure_replica,
     "tls": encrypted.measure_tls,
+    "interfaces": interfaces.measure_interfaces,
 }
 # The options that a part cannot run without. By default, such a part runs only if they are given.
 NEEDS = {"peers": ["--redis-8", "--valkey"], "etcd": ["--etcd"], "latency": ["--redis-8", "--valkey", "--etcd"],
@@ -456,8 +458,8 @@ def parse_options(arguments):
     parser.add_argument("--rate", type=positive(int), default=1000,
                         help="latency, migration: reads per second, and as many writes")
     parser.add_argument("--cases", metavar="REGEX", type=re.compile, default="",
-                        help="broad, modules, search, workloads, workloads-iops, fragmentation: only the cases "
-                             "whose names match, e.g. '^X'; vector-sets: the quantizations, instead of Q8")
+                        help="broad, modules, search, interfaces, workloads, workloads-iops, fragmentation: only "
+                             "the cases whose names match, e.g. '^X'; vector-sets: the quantizations, instead of Q8")
     parser.add_argument("--documents", type=positive(int), default=search.DOCUMENTS,
                         help="search, vectors, vector-sets: the most documents, a multiple of 10. "
                              "The cases of search: " + ", ".join(search.CASES))

@@ -264,6 +264,11 @@ void membership_store(struct membership *cluster) {
     for (size_t i = 0; i < view->node_count && cluster->target.setup != NULL; i++)
         if (view->nodes[i].is_voter)
             setup_set_line(cluster->target.setup, view->nodes[i].address.host, "cluster", list);
+    if (cluster->target.setup != NULL &&
+        setup_set_agent_nodes(cluster->target.setup, membership_meet(view, NULL, 0)))
+        progress("Updated %s/agent.conf. Copy it to the machines with an agent, which need it only "
+                 "for their next start.",
+                 cluster->target.setup);
     int voters = members_count_voters(view, NULL);
     progress("The voters are: %s", list);
     if (voters % 2 == 1) return;

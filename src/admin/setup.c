@@ -287,6 +287,33 @@ void setup_set_line(const char *setup, const char *host, const char *name, const
     if (access(path, F_OK) == 0) set_line(path, name, value);
 }
 
+/* Whether the host has a folder, or has had one. */
+static bool is_machine(const char *setup, const char *host) {
+    return access(copy_path(setup, host), F_OK) == 0 ||
+           *file_list(formatted("%s/removed_machines", setup), formatted("%s.+([0-9])", host)) !=
+               NULL;
+}
+
+/* Other addresses, such as the client name, stay. */
+bool setup_set_agent_nodes(const char *setup, const char *list) {
+    const char *path = formatted("%s/agent.conf", setup), *text = file_read(path).data, *start;
+    if (text == NULL || (start = strstr(text, "\nHAMOK_URL=")) == NULL ||
+        (start = strstr(start, "://")) == NULL)
+        return false;
+    start += strlen("://");
+    const char *end = start + strcspn(start, "/\"' \t\r\n");
+    struct address address;
+    for (struct bytes rest = bytes_of(start, (size_t)(end - start)), item;
+         text_split(&rest, ',', &item);)
+        if (address_parse(&address, item, DEFAULT_PORT) && !is_machine(setup, address.host) &&
+            count_listed(bytes_of_text(list), &address) == 0)
+            list = formatted("%s,%.*s", list, SPAN(item));
+    const char *changed = formatted("%.*s%s%s", (int)(start - text), text, list, end);
+    if (strcmp(changed, text) == 0) return false;
+    file_replace(path, bytes_of_text(changed));
+    return true;
+}
+
 /* An unused path in removed_machines. */
 static const char *place_aside(const char *setup, const char *name) {
     const char *parent = formatted("%s/removed_machines", setup), *place;

@@ -38,6 +38,8 @@ const char *setup_set_password(const char *setup, const char *user, const char *
 /* Replaces or adds a directive in that file, or without a host in common.conf, if the file exists.
  */
 void setup_set_line(const char *setup, const char *host, const char *name, const char *value);
+/* Replaces the nodes in agent.conf, if the set-up has one. Returns whether that has changed it. */
+bool setup_set_agent_nodes(const char *setup, const char *list);
 /* Moves the machine's folder, if it has one, to removed_machines. It is never deleted, because it
  * may have the last copy of the users' rules. */
 void setup_set_aside(const char *setup, const char *host);

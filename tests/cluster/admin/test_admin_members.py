@@ -37,6 +37,10 @@ def expect_members(setup, letters):
     expect([pathlib.Path(path).parent.name for path in copies], hosts, "the folders")
     for path in copies + [setup.nodes[host].command[1] for host in hosts]:
         expect(listed(path), [f"{host}:6379" for host in hosts], path)
+    seeds = re.search("^HAMOK_URL=rediss?://(.*)", pathlib.Path(setup.path, "agent.conf").read_text("utf-8"), re.M)[1]
+    expect(sorted(seeds.split(",")),
+           [f"{host}:6379" for host, path in zip(hosts, copies) if "raft-role witness" not in
+            pathlib.Path(path).read_text(encoding="utf-8")], "the nodes in agent.conf")
 
 
 @pytest.mark.smoke

@@ -275,17 +275,17 @@ static void apply_unit(struct apply *apply, const struct command_record *record)
             transaction_begin(apply, &unit, session, &reply, is_skipped);
         return;
     }
-    if (record->id == RECORD_CLIENT_GONE) {
-        apply_client_gone(apply, record);
-    } else if (UNLIKELY(command_record_ends_loan(record))) {
-        apply_end_loan(apply, record, &reply);
-    } else if (UNLIKELY(command_record_is_of_ledger(record))) {
-        apply_ledger_record(apply, record, session);
-    } else if (record->id != RECORD_CANCELLED && !is_skipped) {
+    if (LIKELY(command != NULL && !is_skipped)) {
         replica_mark_running(replica, apply->ordinal + 1);
         bool has_replied = run_command(apply, record, command, session, &reply, false);
         replica_mark_running(replica, 0);
         if (UNLIKELY(!has_replied)) session_park(replica, session, record->flags & RECORD_SILENT);
+    } else if (record->id == RECORD_CLIENT_GONE) {
+        apply_client_gone(apply, record);
+    } else if (command_record_ends_loan(record)) {
+        apply_end_loan(apply, record, &reply);
+    } else if (command_record_is_of_ledger(record)) {
+        apply_ledger_record(apply, record, session);
     }
     if (UNLIKELY(apply->ledger != NULL)) apply_end_position(apply);
     if (session != NULL) apply_end_reply(apply, session, &reply);

@@ -21,9 +21,12 @@
 #include "storages/core/structures/settings.h"
 #include "storages/generic/populate.h"
 
+/* For the steps of each command. An agent's links use them too, so the compiler would call them. */
+#define STEP inline __attribute__((always_inline))
+
 static bool take_command(struct replica *replica, struct session *session);
-static inline __attribute__((always_inline)) bool
-route(struct replica *replica, struct session *session, const struct request *request);
+static STEP bool route(struct replica *replica, struct session *session,
+                       const struct request *request);
 static bool take_session_command(struct replica *replica, struct session *session,
                                  const struct request *request);
 static void take_local(struct replica *replica, struct session *session,
@@ -43,7 +46,7 @@ static struct request_limits limits_of(const struct replica *replica,
 }
 
 /* Returns true if the client's next command has to wait, and arranges for parsing to resume. */
-static bool stops_parsing(struct replica *replica, struct session *session, bool is_full) {
+static STEP bool stops_parsing(struct replica *replica, struct session *session, bool is_full) {
     /* Resumed when the earlier command is answered (pending.c) or released (client_pause.c). */
     if (session->queue.waiting > 0 || session->is_postponed) {
         session->holds = true;
@@ -56,9 +59,9 @@ static bool stops_parsing(struct replica *replica, struct session *session, bool
 }
 
 /* See session_parse(). */
-static inline enum request_status parse_command(struct replica *replica, struct session *session,
-                                                const struct request_limits *limits,
-                                                size_t size_max) {
+static STEP enum request_status parse_command(struct replica *replica, struct session *session,
+                                              const struct request_limits *limits,
+                                              size_t size_max) {
     size_t size = session->input.size - session->input_consumed;
     if (session->closed || session->ending != SESSION_STAYS || size == 0) return REQUEST_NEED_MORE;
     bool is_full = replica_is_full(replica);
@@ -128,8 +131,8 @@ void session_take_in(struct replica *replica, struct session *session) {
 
 /* --- admit ------------------------------------------------------------------------------------ */
 
-struct request session_parsed_request(const struct session *session,
-                                      const struct request_parser *parser) {
+STEP struct request session_parsed_request(const struct session *session,
+                                           const struct request_parser *parser) {
     struct reply nowhere = {.protocol = session->protocol};
     const struct command *command =
         command_resolve(session->names, parser->args, parser->count, &nowhere);
@@ -147,8 +150,8 @@ struct request session_parsed_request(const struct session *session,
     };
 }
 
-static inline struct verdict admit(struct replica *replica, struct session *session,
-                                   struct request *request) {
+static STEP struct verdict admit(struct replica *replica, struct session *session,
+                                 struct request *request) {
     session->last_command = request->command;
     request->has_waited = session->wait.reason == REASON_READ_INDEX;
     struct verdict verdict = request->command == NULL
@@ -159,17 +162,15 @@ static inline struct verdict admit(struct replica *replica, struct session *sess
     return verdict;
 }
 
-static inline void count_command(struct session *session, struct request *request) {
+static STEP void count_command(struct session *session, struct request *request) {
     request->silent = reply_mode_take(session);
     if (UNLIKELY(session->tracking != 0))
         request->is_tracked = session_choose_tracking(session, request->command);
     session->commands_processed++;
 }
 
-static inline __attribute__((always_inline)) bool take_admitted(struct replica *replica,
-                                                                struct session *session,
-                                                                struct request *request,
-                                                                struct verdict verdict) {
+static STEP bool take_admitted(struct replica *replica, struct session *session,
+                               struct request *request, struct verdict verdict) {
     uint8_t reply_mode = session->reply_mode;
     count_command(session, request);
     if (UNLIKELY(request->command == NULL)) {
@@ -215,8 +216,9 @@ void session_log_admitted(struct replica *replica, struct session *session,
 
 /* Some commands, such as PFCOUNT, read but may then store a cached result. Behind other queued
  * commands they go through the log, so that the client's later commands see that result. */
-enum command_place session_place_of(const struct replica *replica, const struct session *session,
-                                    const struct request *request) {
+STEP enum command_place session_place_of(const struct replica *replica,
+                                         const struct session *session,
+                                         const struct request *request) {
     const struct command *command = request->command;
     if (LIKELY(command->writes_with == NULL)) return command->place;
     bool may_store = command->writes_with[0] == 0 && command->may_write == NULL &&
@@ -226,8 +228,8 @@ enum command_place session_place_of(const struct replica *replica, const struct 
 }
 
 /* Returns false as take_session_command() does. */
-static inline bool route(struct replica *replica, struct session *session,
-                         const struct request *request) {
+static STEP bool route(struct replica *replica, struct session *session,
+                       const struct request *request) {
     const struct command *command = request->command;
     if (UNLIKELY(session->is_standalone) &&
         replica->callbacks->gateway->take(replica, session, request))

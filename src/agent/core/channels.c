@@ -2,8 +2,6 @@
 #include "base/memory.h"
 #include "src/agent/core/agent_internal.h"
 
-enum { IDLE_BYTES_MAX = 512 };
-
 struct channel *channel_create(struct agent *agent, enum channel_kind kind, struct node *node) {
     struct channel *channel =
         memory_allocate(sizeof(*channel) + (node == NULL ? 0 : sizeof(node->address)));
@@ -81,7 +79,7 @@ void channel_release(struct agent *agent, struct channel *channel, bool sends_ou
 }
 
 static void trim(struct queue *queue) {
-    if (queue->buffer.size == 0 && queue->buffer.capacity > IDLE_BYTES_MAX)
+    if (queue->buffer.size == 0)
         buffer_clear(&queue->buffer);
     else if (queue->buffer.capacity > 4 * (queue->buffer.size + WINDOW_BYTES))
         buffer_trim(&queue->buffer);

@@ -21,6 +21,9 @@
 
 enum { AGENT_FRAME_MARK = '@', AGENT_HEADER_SIZE = 48 };
 
+/* A node that runs a long script sends this line between the replies to AGENT PING. */
+#define AGENT_BUSY_LINE "+busy"
+
 /* A round is larger only if it is a single command. */
 enum { AGENT_ROUND_BYTES = 1 << 20 };
 

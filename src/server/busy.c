@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "src/lua/script_commands.h"
+#include "src/replica/agent/agent.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/state/availability.h"
 #include "src/server/client/client.h"
@@ -23,8 +24,9 @@
 enum {
     POLL_INTERVAL_US = 20 * 1000,
     PROGRESS_AFTER_US = 2 * 1000 * 1000, /* of one event-loop iteration */
-    REQUEST_BYTES_MAX = 4096,            /* a longer command waits */
-    COMMANDS_PER_POLL = 8,               /* of one client */
+    AGENTS_INTERVAL_US = 100 * 1000,
+    REQUEST_BYTES_MAX = 4096, /* a longer command waits */
+    COMMANDS_PER_POLL = 8,    /* of one client */
 };
 
 struct poll {
@@ -43,7 +45,7 @@ static void log_script(struct server *server, const struct running_script *scrip
     buffer_clear(&line);
 }
 
-/* --- the peers -------------------------------------------------------------------------------- */
+/* --- the peers and agents --------------------------------------------------------------------- */
 
 static void on_commit(void *driver) {
     const struct server *server = driver;
@@ -57,6 +59,14 @@ static void note_progress(void *driver, bool keeps_lead) {
     if (server->replica == NULL) return;
     watchdog_note_progress(server->watchdog,
                            keeps_lead || !replica_is_replaceable(server->replica));
+}
+
+static void notify_agents(struct server *server, uint64_t now_us) {
+    if (now_us - server->turn_began_us < AGENTS_INTERVAL_US ||
+        now_us - server->busy.agents_us < AGENTS_INTERVAL_US)
+        return;
+    server->busy.agents_us = now_us;
+    clients_report_busy(server);
 }
 
 /* --- exiting ---------------------------------------------------------------------------------- */
@@ -179,6 +189,11 @@ static bool run_select(struct poll *poll, struct command_call *call) {
     return replica_serves(poll->server->replica) && run_as_usual(poll, call);
 }
 
+static bool answer_agent(struct poll *poll, struct command_call *call) {
+    (void)poll;
+    return agent_greet_while_busy(call);
+}
+
 static const struct busy_command {
     const char *name;
     /* Returns false, without a reply, if the command has to wait for the end of the script. */
@@ -194,6 +209,8 @@ static const struct busy_command {
     {"client|setname", run_as_usual},
     {"client|setinfo", run_as_usual},
     {"select", run_select},
+    {"agent|ping", answer_agent},
+    {"agent|resume", answer_agent},
 };
 
 /* A command that changes its connection, such as MULTI or WATCH, is never refused, because the
@@ -223,7 +240,10 @@ static bool answer(struct poll *poll, struct session *session, const struct requ
     if (row == NULL) return false;
     if (session->awaits_user) commands_log_in_certified(session, replica_serves(replica));
     if (session->awaits_user) return false;
-    struct verdict verdict = commands_admit(session, request.command);
+    const char *refusal =
+        session->agent == NULL ? NULL : agent_command_refusal(replica, request.command);
+    struct verdict verdict = refusal != NULL ? verdict_refuse(REASON_NOT_ALLOWED, refusal)
+                                             : commands_admit(session, request.command);
     if (verdict.kind == VERDICT_REFUSE) reply_error(reply, verdict.text);
     if (verdict.kind != VERDICT_RUN) return verdict.kind == VERDICT_REFUSE;
     if (session->is_bound && (request.command->flags & COMMAND_NO_AUTH) == 0 &&
@@ -241,6 +261,19 @@ static bool answer(struct poll *poll, struct session *session, const struct requ
     return row->answer(poll, &call);
 }
 
+/* Returns the size of the first command, or 0 if it has to wait. */
+static size_t answer_first(void *poll, struct session *session, struct bytes input,
+                           struct buffer *out) {
+    struct request_limits limits = {.bulk_max = REQUEST_BYTES_MAX, .args_max = REQUEST_BYTES_MAX};
+    struct request_parser parser = {0};
+    struct reply reply = {.out = out, .protocol = session->protocol};
+    bool is_answered = request_parse(&parser, &limits, input.data, input.size) == REQUEST_DONE &&
+                       answer(poll, session, &parser, &reply);
+    size_t size = is_answered ? parser.consumed : 0;
+    request_clear(&parser);
+    return size;
+}
+
 /* Returns false if the client has no command that can be answered now. */
 static bool serve_next(struct poll *poll, struct client *client) {
     struct session *session = client->session;
@@ -249,16 +282,13 @@ static bool serve_next(struct poll *poll, struct client *client) {
     char input[REQUEST_BYTES_MAX];
     size_t size = is_plain ? client_peek(client, input, sizeof(input)) : 0;
     if (size == 0) return false;
-    struct request_limits limits = {.bulk_max = sizeof(input), .args_max = sizeof(input)};
-    struct request_parser parser = {0};
     struct buffer out = {0};
-    struct reply reply = {.out = &out, .protocol = session->protocol};
-    bool is_answered = request_parse(&parser, &limits, input, size) == REQUEST_DONE &&
-                       answer(poll, session, &parser, &reply);
-    if (is_answered) client_answer_peeked(client, input, parser.consumed, buffer_bytes(&out));
-    request_clear(&parser);
+    size = session->agent == NULL
+               ? answer_first(poll, session, bytes_of(input, size), &out)
+               : agent_answer_while_busy(session, bytes_of(input, size), &out, answer_first, poll);
+    if (size > 0) client_answer_peeked(client, input, size, buffer_bytes(&out));
     buffer_clear(&out);
-    return is_answered;
+    return size > 0;
 }
 
 static void serve_clients(struct poll *poll) {
@@ -280,6 +310,7 @@ static bool on_interrupt(void *driver, struct running_script *script) {
     uint64_t now_us = clock_us();
     if (now_us - server->turn_began_us >= PROGRESS_AFTER_US)
         note_progress(server, script->is_logged);
+    notify_agents(server, now_us);
     if (script->seen_us == 0) script->seen_us = script->polled_us = now_us;
     if (now_us - script->polled_us < POLL_INTERVAL_US) return false;
     script->polled_us = now_us;

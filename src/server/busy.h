@@ -6,7 +6,10 @@
  * busy-reply-threshold it also accepts connections, and looks at the next command of each idle
  * client. It answers PING, SCRIPT KILL, FUNCTION KILL, SHUTDOWN and the commands that set up a
  * connection. Any other command stays in its socket, and runs when the script has ended. It gets
- * -BUSY only if the script can be killed and has run for raft-give-up-timeout. */
+ * -BUSY only if the script can be killed and has run for raft-give-up-timeout.
+ *
+ * The clients of an agent get the same answers. The agent's probe is notified from the start, so
+ * that it does not take the node for frozen. */
 #pragma once
 
 #include "src/server/state/server_state.h"

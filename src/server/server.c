@@ -552,6 +552,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     stopwatch_calibrate();
     witness_tend_logins(server, &server->event_loop->witness_is_locked);
     clients_cron(server);
+    if (replica_rolls_back(server->replica)) clients_report_busy(server);
     listeners_resume(server);
     credentials_cron(server->credentials, cluster_has_peers(server));
     login_log_cron(server);

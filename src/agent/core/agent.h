@@ -88,6 +88,6 @@ struct bytes agent_output(const struct agent_channel *channel);
 bool agent_has_started(const struct agent *agent);
 /* After agent_stop(): no client and no ledger is left. */
 bool agent_has_stopped(const struct agent *agent);
-/* Why the agent cannot work with this cluster, or NULL. It is set only before a node was usable. */
+/* Why the agent cannot work with this cluster, or NULL. It is set only during the start. */
 const struct agent_refusal *agent_refusal(const struct agent *agent);
 const struct agent_statistics *agent_statistics(const struct agent *agent);

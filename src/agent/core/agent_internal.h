@@ -124,6 +124,7 @@ struct node {
     char cluster[ID_SIZE]; /* of that result; empty if it names none */
     bool is_fresh;         /* it has passed since the agent lost its node */
     uint32_t failing_ms;   /* since it last showed that it works */
+    uint32_t busy_ms;      /* for so much longer, it counts as busy with a script */
     char problem[PROBLEM_SIZE];
 };
 
@@ -133,6 +134,7 @@ void probe_received(struct agent *agent, struct channel *probe);
 void probe_closed(struct agent *agent, struct channel *probe, const char *reason);
 /* Whether a new link may go to it. */
 bool node_is_usable(const struct node *node);
+bool nodes_are_busy(const struct agent *agent); /* at least one */
 /* Whether this reply on a new link comes from the node that its probe has reached. */
 bool node_is_confirmed(const struct agent *agent, const struct node *node, const struct ping *ping);
 /* Appends why the first node that has a problem cannot be used. */

@@ -125,6 +125,7 @@ static void take_refusal(struct agent *agent, struct session *session, struct by
 }
 
 static void take_line(struct agent *agent, struct session *session, struct bytes line) {
+    if (bytes_equal(line, BYTES(AGENT_BUSY_LINE))) return; /* The node takes it for a probe. */
     struct ping ping = ping_read(line);
     if (session->link_state == LINK_GREETING &&
         node_is_confirmed(agent, session->link->node, &ping))

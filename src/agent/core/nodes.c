@@ -36,6 +36,12 @@ bool node_is_usable(const struct node *node) {
     return node->result <= PING_FOLLOWER && node->failing_ms < PATIENCE_MS;
 }
 
+bool nodes_are_busy(const struct agent *agent) {
+    for (size_t i = 0; i < NODES_MAX; i++)
+        if (agent->nodes[i] != NULL && agent->nodes[i]->busy_ms > 0) return true;
+    return false;
+}
+
 bool node_is_confirmed(const struct agent *agent, const struct node *node,
                        const struct ping *ping) {
     return ping->result <= PING_FOLLOWER && strcmp(ping->cluster, agent->cluster) == 0 &&
@@ -111,7 +117,9 @@ static void refuse(struct agent *agent, const struct node *node, const char *rem
     agent->refusal = (struct agent_refusal){agent->refusal_text, remedy};
 }
 
+/* Once it accepts clients, the agent waits for nodes that it cannot use, such as older ones. */
 static void check_start(struct agent *agent) {
+    if (agent->has_started) return;
     bool has_all = true;
     const struct node *unsupported = NULL;
     for (size_t i = 0; i < NODES_MAX; i++) {
@@ -120,7 +128,7 @@ static void check_start(struct agent *agent) {
         has_all &= node == NULL || node->has_result;
         if (node != NULL && node->result == PING_UNSUPPORTED) unsupported = node;
     }
-    agent->has_started |= has_all || agent->starting_ms >= START_MS;
+    agent->has_started = has_all || agent->starting_ms >= START_MS;
     if (agent->has_started && unsupported != NULL && agent->cluster[0] == '\0')
         refuse(agent, unsupported,
                "connect the application to the cluster directly. The agent needs a cluster without "
@@ -225,14 +233,28 @@ static void take_answer(struct agent *agent, struct node *node, struct bytes lin
     node->probe_has_answered |= node->is_fresh;
 }
 
+/* The node is alive, so its clients wait for it, as they would on a direct connection. */
+static void note_busy(struct node *node) {
+    if (node->result > PING_FOLLOWER) return;
+    node->busy_ms = PATIENCE_MS;
+    node->failing_ms = node->unproven_ms = 0;
+}
+
 void probe_received(struct agent *agent, struct channel *probe) {
     struct node *node = probe->node;
-    struct bytes input = queue_bytes(&probe->input), line = {0};
-    size_t size = line_read(input, &line);
-    if (size == 0 && input.size <= LINE_BYTES_MAX) return;
-    if (node->is_asked) take_answer(agent, node, line);
-    queue_consume(&probe->input, input.size);
-    if (size != input.size) drop_probe(agent, node);
+    for (bool may_answer = node->is_asked; node->probe == probe;) {
+        struct bytes input = queue_bytes(&probe->input), line = {0};
+        size_t size = line_read(input, &line);
+        if (size == 0 && input.size <= LINE_BYTES_MAX) break;
+        if (bytes_equal(line, BYTES(AGENT_BUSY_LINE))) {
+            note_busy(node);
+        } else {
+            if (may_answer) take_answer(agent, node, line);
+            if (size == 0 || !may_answer) drop_probe(agent, node);
+            may_answer = false;
+        }
+        queue_consume(&probe->input, size);
+    }
     check_start(agent);
     choose(agent);
 }
@@ -276,6 +298,7 @@ void nodes_add(struct agent *agent, struct name *name, const char *ip) {
 
 static void tick_node(struct agent *agent, struct node *node) {
     node->was_redialled = false;
+    if (node->busy_ms > 0) node->busy_ms -= AGENT_TICK_MS;
     add_tick(&node->probe_ms);
     add_tick(&node->unproven_ms);
     if (node->is_asked || (!node_is_usable(node) && node->result != PING_FULL))

@@ -256,7 +256,9 @@ void sessions_advance(struct agent *agent) {
 static void check_link(struct agent *agent, struct session *session) {
     const struct node *node = session->link->node;
     struct round *round = &session->round;
-    if (session->link_state == LINK_GREETING && session->link_ms >= ANSWER_MS) {
+    if (session->link_state == LINK_GREETING && node->busy_ms > 0) {
+        session->link_ms = 0;
+    } else if (session->link_state == LINK_GREETING && session->link_ms >= ANSWER_MS) {
         link_lose(agent, session);
     } else if (agent->current != NULL && strcmp(agent->current->id, node->id) != 0 &&
                node->failing_ms >= (uint32_t)PATIENCE_MS << round->desertions) {
@@ -296,12 +298,19 @@ static uint32_t stall_limit_ms(const struct session *session) {
     return session->round.size > 0 && may_run ? UNKNOWN_MS : CLUSTERDOWN_MS;
 }
 
+/* A busy leader also delays the probes of its followers. */
+static bool waits_for_script(const struct agent *agent, const struct session *session) {
+    if (agent->current == NULL) return nodes_are_busy(agent);
+    return session->link != NULL && session->link->node->busy_ms > 0;
+}
+
 static void check_stall(struct agent *agent, struct session *session) {
     bool is_served = link_works(session) && session->link_state != LINK_GREETING;
     if (session->client != NULL && !has_commands(session)) {
         session->stalled_ms = 0;
         return;
     }
+    if (waits_for_script(agent, session)) return;
     if (!is_served || session->tried != 0) add_tick(&session->stalled_ms);
     if (!is_served && session->stalled_ms >= stall_limit_ms(session)) give_up(agent, session);
 }

@@ -7,6 +7,7 @@
 
 #include "src/replica/state/session.h"
 
+struct command_call;
 struct command_family;
 
 const struct command_family *agent_family(void);
@@ -16,6 +17,19 @@ void agent_take_in(struct replica *replica, struct session *session);
 /* Before the driver sends a link's output. Ends its round if that is complete. */
 void agent_tend(struct replica *replica, struct session *session);
 void agent_destroy_link(struct session *session);
+
+/* The error if no client may send this command through an agent, or NULL. */
+const char *agent_command_refusal(struct replica *replica, const struct command *command);
+
+/* While a script runs (src/server/busy.h): answers AGENT PING, and the RESUME of a new client.
+ * Returns false if the command has to wait. */
+bool agent_greet_while_busy(struct command_call *call);
+/* Likewise for the round that `input` begins with. It ends after its first command, for which
+ * `answer` appends a reply to `out`. Both return the size of what they have answered, or 0. */
+size_t agent_answer_while_busy(struct session *session, struct bytes input, struct buffer *out,
+                               size_t answer(void *, struct session *, struct bytes,
+                                             struct buffer *),
+                               void *context);
 
 /* The link's client has logged in with AUTH or HELLO, and that has to be repeated after a move.
  * `command` is NULL if it has returned to the login of a new connection. */

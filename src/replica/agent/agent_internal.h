@@ -78,8 +78,6 @@ static inline void note_local_reply(struct session *session) {
 /* --- commands.c ------------------------------------------------------------------------------- */
 /* The error if this node or its cluster is set up in a way that excludes agents, or NULL. */
 const char *setup_refusal(const struct replica *replica);
-/* The error if no client may send this command through an agent, or NULL. */
-const char *agent_command_refusal(struct replica *replica, const struct command *command);
 void agent_append_members(const struct replica *replica, const struct session *session,
                           struct buffer *out);
 
@@ -112,5 +110,7 @@ void end_begin(struct replica *replica, struct session *session, uint64_t id,
 void end_finish(struct replica *replica, struct session *session);
 
 /* --- frames.c --------------------------------------------------------------------------------- */
+/* Makes a trailer of the replies in `out`, which bypass the session's output. */
+void frame_aside(struct replica *replica, struct session *session, struct buffer *out);
 /* Makes a frame of the unframed output. */
 void frame_output(struct replica *replica, struct session *session, uint16_t flags);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/number.h"
 #include "src/replica/agent/agent_internal.h"
 #include "src/replica/session/node_checks.h"
 #include "src/replica/session/provisional_login.h"
@@ -27,10 +28,11 @@ const char *setup_refusal(const struct replica *replica) {
 }
 
 /* The read index that these commands have waited for proves that the node reaches a leader, and
- * that it applies the log. */
-static const char *node_refusal(struct replica *replica, const struct session *session) {
+ * that it applies the log. While a script runs, the node cannot get one. */
+static const char *node_refusal(struct replica *replica, const struct session *session,
+                                bool is_busy) {
     if (!replica_serves(replica) || replica_outage(replica) != OUTAGE_NONE ||
-        !session_is_current(replica, session))
+        (!is_busy && !session_is_current(replica, session)))
         return replica_unavailable_error(replica);
     if (replica_is_full_alone(replica)) return "CLUSTERDOWN this node's disk is full";
     return setup_refusal(replica);
@@ -73,15 +75,9 @@ void agent_append_members(const struct replica *replica, const struct session *s
 }
 
 /* A stranger learns no address. A witness has its own users, so it names none. */
-static void run_ping(struct command_call *call) {
+static void reply_identity(struct replica *replica, struct command_call *call) {
     struct session *session = call->session;
-    struct replica *replica = session->memory.replica;
     bool is_witness = replica->config.is_witness;
-    const char *refusal = is_witness ? NULL : node_refusal(replica, session);
-    if (refusal != NULL) {
-        reply_error(call->reply, refusal);
-        return;
-    }
     struct buffer text = {0};
     buffer_append_format(&text, "%s ",
                          is_witness         ? "witness"
@@ -99,6 +95,16 @@ static void run_ping(struct command_call *call) {
     buffer_clear(&text);
 }
 
+static void run_ping(struct command_call *call) {
+    struct session *session = call->session;
+    struct replica *replica = session->memory.replica;
+    const char *refusal = replica->config.is_witness ? NULL : node_refusal(replica, session, false);
+    if (refusal != NULL)
+        reply_error(call->reply, refusal);
+    else
+        reply_identity(replica, call);
+}
+
 bool agent_is_probe(const struct session *session) {
     return session->agent == NULL && session->last_command != NULL &&
            session->last_command->id == ID_AGENT_PING;
@@ -113,19 +119,42 @@ static const char *connection_refusal(const struct session *session) {
     return is_plain ? NULL : "ERR AGENT RESUME needs a new connection";
 }
 
+static void create_link(struct session *session) {
+    session->agent = memory_allocate_zeroed(sizeof(*session->agent));
+    session->framed_until = output_end(session);
+    session->is_framing = true;
+}
+
 /* The session becomes a link, which parses this command again: see take_session_command(). */
 static void run_resume(struct command_call *call) {
     struct session *session = call->session;
     const char *refusal = connection_refusal(session);
-    if (refusal == NULL) refusal = node_refusal(session->memory.replica, session);
+    if (refusal == NULL) refusal = node_refusal(session->memory.replica, session, false);
     if (refusal != NULL) {
         reply_error(call->reply, refusal);
         session_end(session, SESSION_ENDS_AFTER_OUTPUT); /* The state follows as commands. */
         return;
     }
-    session->agent = memory_allocate_zeroed(sizeof(*session->agent));
-    session->framed_until = output_end(session);
-    session->is_framing = true;
+    create_link(session);
+}
+
+bool agent_greet_while_busy(struct command_call *call) {
+    struct session *session = call->session;
+    struct replica *replica = session->memory.replica;
+    if (node_refusal(replica, session, true) != NULL) return false;
+    if (call->command->id == ID_AGENT_PING) {
+        reply_identity(replica, call);
+        return true;
+    }
+    uint64_t moves;
+    bool is_new = bytes_equal(call->args[2], BYTES("0")) && bytes_equal(call->args[3], BYTES("0"));
+    if (!is_new || connection_refusal(session) != NULL || !number_parse_u64(call->args[5], &moves))
+        return false;
+    create_link(session);
+    session->agent->moves = moves;
+    session->agent->phase = LINK_IDLE;
+    frame_aside(replica, session, call->reply->out);
+    return true;
 }
 
 static void run_without_link(struct command_call *call) {

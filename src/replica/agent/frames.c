@@ -29,22 +29,34 @@ static void make_room(struct buffer *output, size_t more) {
     (void)buffer_reserve(output, more);
 }
 
-void frame_output(struct replica *replica, struct session *session, uint16_t flags) {
-    struct agent_frame frame = {.flags = flags, .replies = unframed_output(session)};
-    struct buffer text = {0}, *output = &session->output;
-    if ((flags & AGENT_DONE) != 0) describe_request(replica, session, &frame, &text);
-
-    make_room(output, AGENT_HEADER_SIZE + text.size);
-    char *start = output->data + output->size - frame.replies.size;
-    memmove(start + AGENT_HEADER_SIZE, start, frame.replies.size);
-    agent_frame_write_header(&frame, start);
+/* The frame's replies are the end of `output`. Returns the number of bytes added. */
+static size_t wrap_replies(struct replica *replica, struct session *session,
+                           struct agent_frame *frame, struct buffer *output) {
+    struct buffer text = {0};
+    if ((frame->flags & AGENT_DONE) != 0) describe_request(replica, session, frame, &text);
+    size_t added = AGENT_HEADER_SIZE + text.size;
+    make_room(output, added);
+    char *start = output->data + output->size - frame->replies.size;
+    memmove(start + AGENT_HEADER_SIZE, start, frame->replies.size);
+    agent_frame_write_header(frame, start);
     output->size += AGENT_HEADER_SIZE;
     buffer_append_bytes(output, buffer_bytes(&text));
+    buffer_clear(&text);
+    return added;
+}
+
+void frame_aside(struct replica *replica, struct session *session, struct buffer *out) {
+    struct agent_frame frame = {.flags = AGENT_DONE, .replies = buffer_bytes(out)};
+    (void)wrap_replies(replica, session, &frame, out);
+}
+
+void frame_output(struct replica *replica, struct session *session, uint16_t flags) {
+    struct agent_frame frame = {.flags = flags, .replies = unframed_output(session)};
+    size_t added = wrap_replies(replica, session, &frame, &session->output);
     if ((flags & AGENT_DONE) != 0) {
-        session->agent->overhead_bytes = AGENT_HEADER_SIZE + text.size;
+        session->agent->overhead_bytes = added;
         session->agent->trailer_end = output_end(session);
     }
-    buffer_clear(&text);
     if (session->memory.owed_until > session->framed_until)
         session->memory.owed_until = output_end(session);
     session->framed_until = output_end(session);

@@ -257,3 +257,44 @@ void agent_destroy_link(struct session *session) {
     memory_release(session->agent);
     session->agent = NULL;
 }
+
+/* --- while a script runs ---------------------------------------------------------------------- */
+
+/* The size of the AGENT ROUND that `input` begins with, or 0. */
+static size_t peek_round(const struct session *session, struct bytes input,
+                         uint64_t numbers[NUMBERS_MAX]) {
+    struct request_limits limits = {.bulk_max = input.size, .args_max = 2 + NUMBERS_MAX};
+    struct request_parser parser = {0};
+    struct request request = {0};
+    if (request_parse(&parser, &limits, input.data, input.size) == REQUEST_DONE)
+        request = session_parsed_request(session, &parser);
+    bool is_round = request.command != NULL && request.command->id == ID_AGENT_ROUND &&
+                    read_numbers(&request, numbers);
+    size_t size = is_round ? parser.consumed : 0;
+    request_clear(&parser);
+    return size;
+}
+
+/* A repeated round waits, because it may have run already. */
+size_t agent_answer_while_busy(struct session *session, struct bytes input, struct buffer *out,
+                               size_t answer(void *, struct session *, struct bytes,
+                                             struct buffer *),
+                               void *context) {
+    struct agent_link *link = session->agent;
+    struct replica *replica = session->memory.replica;
+    uint64_t numbers[NUMBERS_MAX];
+    size_t start = peek_round(session, input, numbers);
+    if (start == 0 || link->phase != LINK_IDLE || link->resumed_id != 0 || link->was_pinned ||
+        numbers[0] <= link->round || numbers[1] > input.size - start)
+        return 0;
+    size_t size = numbers[1];
+    link->request = (struct link_request){.size = (uint32_t)size, .replaced = 1 << AGENT_SETTINGS};
+    link->request.consumed =
+        (uint32_t)answer(context, session, bytes_slice(input, start, size), out);
+    if (link->request.consumed == 0 || is_node_error(bytes_slice(buffer_bytes(out), 1, SIZE_MAX)))
+        return 0;
+    link->round = numbers[0];
+    round_end(replica, session);
+    frame_aside(replica, session, out);
+    return start + size;
+}

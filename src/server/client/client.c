@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "resp/agent_frame.h"
 #include "src/replica/agent/agent.h"
 #include "src/replica/gateway/gateway.h"
 #include "src/replica/session/prefetch.h"
@@ -162,15 +163,26 @@ void client_close_later(struct client *client) {
     client->server->closing = client;
 }
 
+/* Sends a few bytes ahead of the session's output, if the socket has room. */
+static void write_ahead(struct client *client, struct bytes data) {
+    if (client->closing || stream_is_unsent(&client->stream)) return;
+    if (client->connection != NULL)
+        (void)io_connection_write(client->connection, data, FLOW_WINDOW_MIN);
+    else if (data.size > 0)
+        (void)stream_write(&client->stream, data.data, data.size);
+}
+
 void client_dismiss(struct client *client) {
-    if (client->session->agent != NULL && !client->closing && !stream_is_unsent(&client->stream)) {
-        struct bytes frame = agent_last_frame(client->session);
-        if (client->connection != NULL)
-            (void)io_connection_write(client->connection, frame, FLOW_WINDOW_MIN);
-        else if (frame.size > 0)
-            (void)stream_write(&client->stream, frame.data, frame.size);
-    }
+    if (client->session->agent != NULL) write_ahead(client, agent_last_frame(client->session));
     client_close_later(client);
+}
+
+void clients_report_busy(struct server *server) {
+    for (struct client *client = server->clients; client != NULL; client = client->next)
+        if (agent_is_probe(client->session) && client->session->ending == SESSION_STAYS &&
+            client->session->output_sent == 0 && !client->write_blocked)
+            write_ahead(client, BYTES(AGENT_BUSY_LINE "\r\n"));
+    if (server->io_threads != NULL) io_threads_publish(server->io_threads);
 }
 
 void client_stop_reading(struct client *client) {
@@ -926,8 +938,8 @@ static __attribute__((noinline)) void read_from_threads(struct server *server) {
 static bool is_between_commands(const struct client *client) {
     const struct session *session = client->session;
     return ev_is_active(&client->read_watcher) && session->ending == SESSION_STAYS &&
-           session->agent == NULL && !session->memory.is_parsing && !session->paused &&
-           session->queue.count == 0 && session->input_consumed == session->input.size &&
+           !session->memory.is_parsing && !session->paused && session->queue.count == 0 &&
+           session->input_consumed == session->input.size &&
            !request_is_partial(&session->parser) && !has_unsent(client);
 }
 

@@ -112,6 +112,8 @@ void client_note_evicted(struct session *session, size_t bytes);
 size_t client_peek(struct client *client, char *at, size_t room);
 /* Consumes the first `size` bytes of what was copied to `peeked`, and sends `reply` at once. */
 void client_answer_peeked(struct client *client, char *peeked, size_t size, struct bytes reply);
+/* Notifies the probes of agents that this node is alive, although it cannot answer them yet. */
+void clients_report_busy(struct server *server);
 /* Whether clients_read() has input that no poll will report. */
 bool clients_have_peeked(const struct server *server);
 /* Tries again for the clients whose output release_waits() has kept back. */

@@ -113,6 +113,7 @@ struct busy_state {      /* busy.h */
     bool is_polling;     /* connections that are accepted now get no I/O thread */
     uint64_t exit_us;    /* when a script of this iteration no longer delays a shutdown; 0: none */
     uint64_t partial_us; /* when a partial script was last logged */
+    uint64_t agents_us;  /* when agents were last notified */
 };
 
 struct leader_outage {

@@ -300,6 +300,50 @@ Test(agent, invalidates_a_cache_at_the_loss_and_after_the_repeated_replies) {
     EXPECT(replies, INVALIDATE ":1\r\n" INVALIDATE);
 }
 
+/* The node answers no PING, and reports that it is busy. */
+static void run_script(char host, uint32_t ms) {
+    box.nodes[host - 'a'].ping = NULL;
+    for (uint32_t passed = 0; passed < ms; passed += 100) {
+        for (size_t i = 0; i < box.channel_count; i++) {
+            struct agent_channel *channel = box.channels[i].channel;
+            if (channel != NULL && channel != box.link && channel->address->host[0] == host)
+                agent_received(box.agent, channel, BYTES("+busy\r\n+busy\r\n"));
+        }
+        agent_box_pass(&box, 100);
+    }
+}
+
+Test(agent, stays_with_a_busy_node_until_it_freezes) {
+    start_write(0);
+    run_script('a', 70 * 1000);
+    EXPECT(requests, "");
+    EXPECT(replies, "");
+    agent_box_pass(&box, 1500);
+    EXPECT(requests, "b RESUME 0 7 2 1|b ROUND 2 7 INCR n\n|");
+}
+
+Test(agent, a_new_client_waits_for_a_busy_node) {
+    start();
+    run_script('a', 100);
+    SEND("A\n");
+    run_script('a', 20 * 1000);
+    EXPECT(requests, "");
+    box.nodes[0].ping = "+busy\r\n+leader X 1\r\n+busy\r\n";
+    agent_box_pass(&box, AGENT_TICK_MS);
+    EXPECT(requests, "a RESUME 0 0 1 0|a ROUND 1 2 A\n|");
+}
+
+Test(agent, waits_for_a_busy_node_that_delays_the_others) {
+    start();
+    box.nodes[0].ping = box.nodes[2].ping = NULL;
+    run_script('b', 2000);
+    SEND("A\n");
+    run_script('b', 20 * 1000);
+    EXPECT(replies, "");
+    agent_box_pass(&box, 6000);
+    EXPECT_PART(replies, "-CLUSTERDOWN");
+}
+
 /* --- Errors ----------------------------------------------------------------------------------- */
 
 Test(agent, fails_new_commands_after_five_seconds) {
@@ -471,6 +515,22 @@ Test(agent, starts_or_refuses) {
         cr_assert_eq(refusal == NULL, rows[i].refusal == NULL, "row %zu", i);
         if (refusal != NULL) cr_expect(strstr(refusal->cause, rows[i].refusal), "row %zu", i);
     }
+}
+
+Test(agent, waits_for_the_upgrade_of_nodes_that_it_meets_after_its_start) {
+    agent_box_init(&box);
+    for (size_t i = 0; i < AGENT_BOX_SEEDS; i++)
+        box.nodes[i].ping = NULL;
+    agent_box_pass(&box, 1200);
+    box.nodes[0].ping = "-ERR unknown command 'AGENT'\r\n";
+    SEND("A\n");
+    agent_box_pass(&box, 6000);
+    cr_expect_null(agent_refusal(box.agent));
+    EXPECT_PART(replies, "a:1: it is an older node");
+    box.nodes[0].ping = "+leader X 1\r\n";
+    SEND("A\n");
+    agent_box_pass(&box, 500);
+    EXPECT_PART(requests, "a ROUND 1 ");
 }
 
 Test(agent, sends_nothing_to_another_cluster) {

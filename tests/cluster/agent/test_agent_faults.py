@@ -3,11 +3,13 @@ import concurrent.futures
 import contextlib
 import os
 import re
+import subprocess
 import threading
 
 import pytest
 
-from harness import admin, build, nodes, scope, sentinels
+from harness import admin, build, isolation, nodes, scope, sentinels
+from harness.admin_steps import adding
 from harness.agent import Agent, url_of
 from harness.checks import check, expect
 from harness.connection import Connection, request
@@ -145,6 +147,38 @@ def test_the_only_known_member_is_replaced(cluster):
         agent.await_log(f"Using node 127.0.0.1:{port}")
         old.kill()
         load.await_progress()
+
+
+@pytest.mark.isolated("growing")
+def test_agent_conf_follows_the_members():
+    setup = admin.SetUp("a.example", "--client-name", "all.example", "--no-tls")
+    with adding(setup, "b.example", "--replace", "a.example") as read:
+        setup.start("b.example")
+        read("agent.conf. Copy it")
+    with open(f"{setup.path}/agent.conf", encoding="ascii") as file:
+        expect(file.read().splitlines()[1:], ["HAMOK_URL=redis://b.example:6379,all.example:6379"], "agent.conf")
+
+
+@pytest.mark.isolated("protected")
+def test_protected_mode_of_a_node_on_another_machine():
+    """The agent is on loopback, but that must not make its clients local to the node."""
+    isolation.enter()
+    for line in ("netns add far", "link add near type veth peer name far netns far",
+                 "address add 10.9.0.1/24 dev near", "link set near up", "-n far address add 10.9.0.2/24 dev far",
+                 "-n far link set far up", "-n far link set lo up"):
+        subprocess.run(["ip", *line.split()], check=True)
+    far = ["ip", "netns", "exec", "far"]
+    node = nodes.Node(build.SERVER, 6379, os.path.join(scope.directory(), "far"), ["--bind", "*"])
+    node.command = far + node.command
+    node.start()
+    agent = Agent([("10.9.0.2", 6379)])
+    agent.await_log("DENIED")
+    check("protected mode" in agent.do("SET", "k", 1), "the error has the reason")
+    subprocess.run([*far, "redis-cli", "CONFIG", "SET", "requirepass", PASSWORD], check=True)
+    agent.await_log("Using node")
+    with Connection(agent) as client:
+        expect([client.ask("GET k")[:7], client.do("AUTH", PASSWORD), client.ask("GET k")], ["-NOAUTH", "+OK", None],
+               "the replies once the node has a password")
 
 
 @pytest.mark.isolated

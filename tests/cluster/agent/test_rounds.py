@@ -202,6 +202,27 @@ def test_revoked_password_closes_the_client(three):
     expect((link.resumed.flags & CLOSE, link.resumed.replies), (CLOSE, b""), "the answer to RESUME")
 
 
+def test_permissions_change_inside_a_round(three):
+    """Each command is checked when it runs. A refusal is kept, even if the permission has returned."""
+    add_user(three[0], "shrinking", "~*", "+@all")
+    link = Link(three[0])
+    link.do("AUTH shrinking secret", "SET n 0")
+    lost, repeated = link.lose_and_repeat(three[1], "INCR n", "ACL SETUSER shrinking -incr -get", "INCR n", "GET n",
+                                          "ACL SETUSER shrinking +incr +get")
+    expect(repeated, lost, "the repeated round")
+    replies = (lost.replies + link.do(link.sent[lost.consumed:], "GET n")).split(b"\r\n")
+    expect([reply[:7] for reply in replies], [b":1", b"+OK", b"-NOPERM", b"-NOPERM", b"+OK", b"$1", b"1", b""],
+           "the replies")
+
+    link.send("INCR n", "GET n", "INCR n")
+    lost = link.trailer(notes_state=False)
+    three[0].do("ACL", "SETUSER", "shrinking", "-incr")
+    link.move(three[2])
+    link.resend()
+    expect(link.trailer(), lost, "the replies of commands that ran before the change")
+    expect(link.do("INCR n")[:7], b"-NOPERM", "the next round")
+
+
 def test_ledger_belongs_to_its_user(three):
     add_user(three[0], "narrow", "~n", "+incr")
     link = opened(three[0])

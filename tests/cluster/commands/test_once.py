@@ -111,6 +111,16 @@ def test_observers(node, client):
     client.do("CONFIG", "SET", "notify-keyspace-events", "")
 
 
+def test_slow_log(client):
+    run(client, ("CONFIG SET slowlog-log-slower-than 0", "+OK"), ("SLOWLOG RESET", "+OK"), ("ONCE t EX 50 INCR n", 1),
+        ("ONCE t EX 50 INCR n", 1), ("ONCE u AUTH password", "-ERR ONCE cannot run 'auth'"),
+        ("ONCE v ACL SETUSER other >password", "-ERR ONCE cannot run"),
+        ("ONCE w CONFIG SET requirepass password", "-ERR ONCE cannot run"))
+    entries = [" ".join(entry[3]) for entry in reversed(client.ask("SLOWLOG GET"))]
+    client.ask("CONFIG SET slowlog-log-slower-than 10000")
+    expect(entries, ["SLOWLOG RESET", "INCR n", "ONCE t EX 50 INCR n", "ONCE t EX 50 INCR n"], "the entries")
+
+
 def test_replica_and_feed(node, client):
     """A Redis replica gets the token too, so a cluster that follows that Redis later still knows it."""
     with replicas.Replica(node) as replica:

@@ -305,6 +305,13 @@ def test_forms_of_other_versions():
         check("1 scripts in the AOF returned an error" in node.log(), node.log())
 
 
+def test_once():
+    """No Redis writes such a file, and the expiry of its token is unknown."""
+    for commands in ["ONCE t INCR n"], ["MULTI", "ONCE t EX 500 INCR n", "EXEC"]:
+        with new_node(encode("SET n 1", *commands)) as node:
+            check("ONCE t failed: it sets a TTL whose start was not logged" in refusal(node), commands)
+
+
 def test_errors_fail_the_import():
     good = encode("SET k v", "MULTI", "SET other v")
     with new_node() as node:

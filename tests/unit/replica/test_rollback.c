@@ -274,6 +274,29 @@ Test(rollback, fails_over_if_the_leader_cannot_read_its_files) {
     end();
 }
 
+/* The agent repeats the read on another node. */
+Test(rollback, ends_a_link_with_a_queued_read_if_it_fails) {
+    begin(3);
+    cr_assert(replica_box_snapshot(&box, follower));
+    simulated_disk_flip(box.disks[follower], SNAPSHOT_NAME, 20, 1);
+    struct box_client *link = replica_box_client(&box, follower);
+    box_client_send(&box, link, "AGENT RESUME 0 0 0 0\r\nAGENT ROUND 1 7\r\nDEL x\r\n");
+    replica_box_run(&box, 100 * MS);
+    link->replies.size = 0;
+    char round[64];
+    (void)snprintf(round, sizeof(round), "AGENT ROUND 2 %zu\r\n",
+                   strlen(STOPPED_SCRIPT "GET a\r\n"));
+    box_client_send(&box, link, round);
+    box_client_send(&box, link, STOPPED_SCRIPT "GET a\r\n");
+    replica_box_run(&box, 3 * SECOND);
+    cr_expect_eq(link->session->ending, SESSION_ENDS_NOW);
+    cr_expect_eq(link->replies.size, 0, "%.*s", (int)link->replies.size, link->replies.data);
+    box_client_close(&box, link);
+    cr_assert(replica_box_snapshot(&box, leader));
+    replica_box_run(&box, 5 * SECOND);
+    end();
+}
+
 /* Large effects enter the backlog before their unit ends. */
 Test(rollback, keeps_the_stream_of_a_redis_replica) {
     begin(1);

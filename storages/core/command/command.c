@@ -11,9 +11,12 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "storages/core/command/once_syntax.h"
+#include "storages/core/command/reply_cache.h"
 
 /* Of a row; and what an operator may call a command. */
 enum { NAME_MAX_SIZE = 64, CALLED_MAX_SIZE = 128 };
+
+enum { CACHED_REPLIES = 2 * CACHED_KINDS };
 
 enum row_kind { ROW_PLAIN, ROW_CONTAINER, ROW_SUBCOMMAND };
 
@@ -34,11 +37,24 @@ struct command_registry {
     uint16_t ids[COMMAND_IDS];        /* row number + 1, or 0 */
     struct command_registry *renamed; /* the same rows, as clients find them; NULL: as here */
     const struct record_kernels *kernels;
-    struct command once; /* a copy of that row, whose address leads once_unwrap() here */
+    struct cached_reply *replies; /* CACHED_REPLIES of them */
+    struct command once;          /* a copy of that row, whose address leads once_unwrap() here */
 };
 
 struct command_registry *command_registry_create(void) {
-    return memory_allocate_zeroed(sizeof(struct command_registry));
+    struct command_registry *registry = memory_allocate_zeroed(sizeof(*registry));
+    registry->replies = memory_allocate_zeroed(CACHED_REPLIES * sizeof(*registry->replies));
+    return registry;
+}
+
+struct cached_reply *command_cached_reply(const struct command_registry *registry,
+                                          enum cached_kind kind, uint8_t protocol) {
+    return &registry->replies[2 * kind + (protocol == 3)];
+}
+
+static void forget_replies(struct command_registry *registry) {
+    for (size_t i = 0; i < CACHED_REPLIES; i++)
+        buffer_clear(&registry->replies[i].encoded);
 }
 
 void command_set_kernels(struct command_registry *registry, const struct record_kernels *kernels) {
@@ -54,6 +70,8 @@ void command_registry_destroy(struct command_registry *registry) {
     command_registry_destroy(registry->renamed);
     for (uint32_t i = 0; i < registry->count; i++)
         memory_release(registry->given[i]);
+    forget_replies(registry);
+    memory_release(registry->replies);
     memory_release(registry->given);
     memory_release(registry->called);
     memory_release(registry->rows);
@@ -155,6 +173,7 @@ static void add_row(struct command_registry *registry, const struct command *com
 }
 
 void command_registry_add(struct command_registry *registry, const struct command_family *family) {
+    forget_replies(registry);
     for (uint32_t i = 0; i < family->count; i++) {
         const struct command *command = &family->commands[i];
         if (command->id == COMMAND_ID_ONCE) registry->once = *command;
@@ -249,6 +268,7 @@ static void call_row(struct command_registry *names, uint32_t number, struct byt
 }
 
 const char *command_rename(struct command_registry *registry, struct bytes old, struct bytes name) {
+    forget_replies(registry);
     if (registry->renamed == NULL) {
         registry->renamed = command_registry_create();
         for (uint32_t i = 0; i < registry->count; i++)

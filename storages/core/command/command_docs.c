@@ -20,6 +20,7 @@
 #include "storages/core/command/comparison.h"
 #include "storages/core/command/module_table.h"
 #include "storages/core/command/once_syntax.h"
+#include "storages/core/command/reply_cache.h"
 
 /* --- names ------------------------------------------------------------------------------------ */
 
@@ -423,9 +424,33 @@ static void reply_all(struct command_call *call, reply_row_function *reply_row) 
     }
 }
 
-static void run_command(struct command_call *call) {
+/* `build` gets only the fields of the call that the cache compares, so it cannot depend on others.
+ */
+static void reply_cached(struct command_call *call, enum cached_kind kind,
+                         command_function *build) {
+    struct cached_reply *cached = command_cached_reply(call->registry, kind, call->reply->protocol);
+    if (cached->encoded.size == 0 || cached->replies_as_redis_8 != call->replies_as_redis_8 ||
+        cached->hidden_modules != call->hidden_modules) {
+        cached->encoded.size = 0;
+        cached->replies_as_redis_8 = call->replies_as_redis_8;
+        cached->hidden_modules = call->hidden_modules;
+        struct reply reply = {.out = &cached->encoded, .protocol = call->reply->protocol};
+        build(&(struct command_call){.registry = call->registry,
+                                     .reply = &reply,
+                                     .replies_as_redis_8 = call->replies_as_redis_8,
+                                     .hidden_modules = call->hidden_modules});
+        buffer_resize(&cached->encoded, cached->encoded.size, false);
+    }
+    reply_raw(call->reply, buffer_bytes(&cached->encoded));
+}
+
+static void build_all_info(struct command_call *call) {
     reply_array(call->reply, count_top_level(call));
     reply_all(call, reply_info);
+}
+
+static void run_command(struct command_call *call) {
+    reply_cached(call, CACHED_INFO, build_all_info);
 }
 
 /* By the name that clients use, such as "get" or "cluster|info". NULL if there is none. */
@@ -456,8 +481,12 @@ static void run_info(struct command_call *call) {
     }
 }
 
-static void run_count(struct command_call *call) {
+static void build_count(struct command_call *call) {
     reply_integer(call->reply, count_top_level(call));
+}
+
+static void run_count(struct command_call *call) {
+    reply_cached(call, CACHED_COUNT, build_count);
 }
 
 /* --- COMMAND DOCS ------------------------------------------------------------------------------
@@ -628,10 +657,14 @@ static void reply_docs(struct command_call *call, const struct command *command)
     reply_deferred_map(reply, mark, pairs);
 }
 
+static void build_all_docs(struct command_call *call) {
+    reply_map(call->reply, count_top_level(call));
+    reply_all(call, reply_docs);
+}
+
 static void run_docs(struct command_call *call) {
     if (call->count == 2) {
-        reply_map(call->reply, count_top_level(call));
-        reply_all(call, reply_docs);
+        reply_cached(call, CACHED_DOCS, build_all_docs);
         return;
     }
     size_t mark = reply_deferred_open(call->reply);
@@ -689,9 +722,7 @@ static bool reply_if_listed(struct command_call *call, const struct command *com
     return true;
 }
 
-static void run_list(struct command_call *call) {
-    enum list_filter filter;
-    if (!parse_list_filter(call, &filter)) return;
+static void reply_list(struct command_call *call, enum list_filter filter) {
     size_t mark = reply_deferred_open(call->reply);
     uint64_t count = 0;
     for (uint32_t i = 0; i < command_registry_count(call->registry); i++) {
@@ -702,6 +733,19 @@ static void run_list(struct command_call *call) {
             count += reply_if_listed(call, &command->parts[part], filter);
     }
     reply_deferred_array(call->reply, mark, count);
+}
+
+static void build_list(struct command_call *call) {
+    reply_list(call, LIST_ALL);
+}
+
+static void run_list(struct command_call *call) {
+    enum list_filter filter;
+    if (!parse_list_filter(call, &filter)) return;
+    if (filter == LIST_ALL)
+        reply_cached(call, CACHED_LIST, build_list);
+    else
+        reply_list(call, filter);
 }
 
 /* --- COMMAND GETKEYS ---------------------------------------------------------------------------

@@ -775,3 +775,50 @@ Test(command, is_found_under_the_name_that_it_was_given) {
     cr_expect_eq(found(registry, "expire", ""), command_find(registry, BYTES("expire")));
     command_registry_destroy(registry);
 }
+
+static struct buffer describe(const struct command_registry *registry, const char *subcommand,
+                              unsigned variant) {
+    const struct bytes args[] = {BYTES("command"), bytes_of_text(subcommand)};
+    struct buffer text = {0};
+    struct command_call call = {.command = command_lookup(registry, args, 2),
+                                .args = args,
+                                .count = 2,
+                                .registry = registry,
+                                .reply =
+                                    &(struct reply){.out = &text, .protocol = 2 + (variant & 1)},
+                                .replies_as_redis_8 = (variant & 2) != 0,
+                                .hidden_modules = (variant & 4) != 0 ? MODULE_JSON : 0};
+    call.command->run(&call);
+    return text;
+}
+
+static struct command_registry *full_registry(bool lacks_get) {
+    struct command_registry *registry = command_registry_create();
+    storages_register(registry);
+    if (lacks_get) cr_assert_null(command_rename(registry, BYTES("get"), BYTES("")));
+    return registry;
+}
+
+/* Successive variants differ in one respect, and the last two lack GET. */
+Test(command, cached_replies_equal_those_of_a_new_registry) {
+    static const char *const subcommands[] = {"info", "docs", "count", "list"};
+    static const unsigned variants[] = {0, 2, 6, 7, 5, 1, 1, 0};
+    enum { RENAMED_FROM = 6 };
+    struct command_registry *used = full_registry(false);
+    for (size_t i = 0; i < COUNT_OF(variants); i++) {
+        if (i == RENAMED_FROM) cr_assert_null(command_rename(used, BYTES("get"), BYTES("")));
+        for (size_t k = 0; k < COUNT_OF(subcommands); k++) {
+            struct command_registry *fresh = full_registry(i >= RENAMED_FROM);
+            struct buffer wanted = describe(fresh, subcommands[k], variants[i]);
+            for (int round = 0; round < 2; round++) {
+                struct buffer got = describe(used, subcommands[k], variants[i]);
+                cr_expect(bytes_equal(buffer_bytes(&got), buffer_bytes(&wanted)), "%s, step %zu",
+                          subcommands[k], i);
+                buffer_clear(&got);
+            }
+            buffer_clear(&wanted);
+            command_registry_destroy(fresh);
+        }
+    }
+    command_registry_destroy(used);
+}

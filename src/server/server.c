@@ -31,6 +31,7 @@
 #include "src/server/monitor/catch_up_log.h"
 #include "src/server/monitor/clock_warnings.h"
 #include "src/server/monitor/halt_log.h"
+#include "src/server/monitor/hotkeys.h"
 #include "src/server/monitor/login_log.h"
 #include "src/server/monitor/observer.h"
 #include "src/server/monitor/outage.h"
@@ -550,6 +551,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     rate_sample(&server->source_input_rate, server->statistics.source_input_bytes, now_us);
     rate_sample(&server->replica_output_rate, server->statistics.replica_output_bytes, now_us);
     stopwatch_calibrate();
+    (void)hotkeys_update(observer_hotkeys(server->observer));
     witness_tend_logins(server, &server->event_loop->witness_is_locked);
     clients_cron(server);
     if (replica_rolls_back(server->replica)) clients_report_busy(server);

@@ -3,7 +3,8 @@
  * Their rows are SESSION (they touch the client's session, as soon as they are parsed) or LOCAL
  * (in their turn among the client's replies). Ids: connection 700-719, CLIENT 720-749, CONFIG
  * 750-769, server 770-799, SLOWLOG, COMMANDLOG, LATENCY and MONITOR 800-819, ACL 820-839, BGSAVE
- * and kin 840-849, MIGRATE 850, MEMORY and MODULE 860-869; RAFT 672-679, about members 680-689. */
+ * and kin 840-849, MIGRATE 850, HOTKEYS 852-859, MEMORY and MODULE 860-869; RAFT 672-679, about
+ * members 680-689. */
 #pragma once
 
 #include "src/server/client/client.h"
@@ -17,6 +18,7 @@ const struct command_family *server_family(void);
 const struct command_family *debug_family(void);
 const struct command_family *observer_family(void);
 const struct command_family *command_log_family(void);
+const struct command_family *hotkeys_family(void);
 const struct command_family *wait_family(void);
 const struct command_family *acl_family(void);
 const struct command_family *shard_family(void);

@@ -41,6 +41,7 @@ void registry_fill(struct command_registry *registry) {
     command_registry_add(registry, debug_family());
     command_registry_add(registry, command_log_family());
     command_registry_add(registry, observer_family());
+    command_registry_add(registry, hotkeys_family());
     command_registry_add(registry, acl_family());
     command_registry_add(registry, shard_family());
     command_registry_add(registry, save_family());

@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "src/server/client/client.h"
 #include "src/server/monitor/info_fields.h"
+#include "src/server/monitor/observer.h"
 
 static void print_fields(struct info_fields fields, const struct info_facts *facts,
                          struct buffer *out) {
@@ -52,6 +53,7 @@ void info_print(struct server *server, const struct client *client, const struct
     facts.client = client;
     for (size_t i = 0; i < info_section_count; i++) {
         if (info_sections[i].needs_io_threads && server->io_threads == NULL) continue;
+        if (info_sections[i].needs_hotkeys && observer_hotkeys(server->observer) == NULL) continue;
         if (info_sections[i].needs_agent && (client == NULL || client->session->agent == NULL))
             continue;
         if (is_wanted(&info_sections[i], names, count))

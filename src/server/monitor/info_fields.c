@@ -26,6 +26,7 @@
 #include "src/server/history/history.h"
 #include "src/server/monitor/elections.h"
 #include "src/server/monitor/halt_log.h"
+#include "src/server/monitor/hotkeys.h"
 #include "src/server/monitor/observer.h"
 #include "src/server/monitor/source_info.h"
 #include "src/server/net/credentials.h"
@@ -1673,6 +1674,13 @@ static void print_agent(const struct info_facts *facts, struct buffer *out) {
 }
 
 static const struct info_field agent_fields[] = {LINES(print_agent)};
+
+static void print_hotkeys(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "hotkeys-tracking-active:%d\r\n",
+                         hotkeys_update(observer_hotkeys(facts->server->observer)));
+}
+
+static const struct info_field hotkeys_fields[] = {LINES(print_hotkeys)};
 static const struct info_field thread_fields[] = {LINES(print_threads)};
 static const struct info_field command_fields[] = {LINES(print_commands)};
 static const struct info_field latency_fields[] = {LINES(print_latencies)};
@@ -1709,6 +1717,7 @@ const struct info_section info_sections[] = {
     {"Stats", FIELDS(stats_fields), gather_clients, .is_default = true},
     {"Replication", FIELDS(replication_fields), .is_default = true},
     {"CPU", FIELDS(cpu_fields), gather_cpu, .is_default = true},
+    {"Hotkeys", FIELDS(hotkeys_fields), .is_default = true, .needs_hotkeys = true},
     {"Modules", FIELDS(module_fields), .is_default = true},
     {"Commandstats", FIELDS(command_fields), .is_default = false},
     {"Errorstats", FIELDS(error_fields), .is_default = true},

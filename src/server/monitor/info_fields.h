@@ -62,6 +62,7 @@ struct info_section {
     void (*gather)(struct info_facts *facts); /* the costly facts that it needs; or NULL */
     bool is_default;
     bool needs_io_threads; /* left out without them */
+    bool needs_hotkeys;    /* only from HOTKEYS START to HOTKEYS RESET */
     bool needs_agent;      /* only for a client of `hamok agent` */
 };
 

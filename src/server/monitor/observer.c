@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "src/replica/state/name_case.h"
 #include "src/server/client/client.h"
+#include "src/server/monitor/hotkeys.h"
 #include "src/server/monitor/precheck.h"
 #include "src/server/os/stopwatch.h"
 #include "storages/core/cluster/shard_state.h"
@@ -15,6 +16,7 @@
 #include "storages/core/structures/memory_gate.h"
 
 struct observer {
+    struct hotkeys *hotkeys; /* or NULL */
     struct command_figures figures[COMMAND_IDS];
     struct command_log logs[COMMAND_LOG_KINDS];
     struct latency_samples latencies[LATENCY_EVENTS];
@@ -36,6 +38,7 @@ struct observer *observer_create(void) {
 void observer_destroy(struct observer *observer) {
     if (observer == NULL) return;
     observer_reset(observer);
+    hotkeys_destroy(observer->hotkeys);
     for (enum command_log_kind kind = 0; kind < COMMAND_LOG_KINDS; kind++)
         command_log_trim(&observer->logs[kind], 0);
     buffer_clear(&observer->script);
@@ -277,6 +280,21 @@ struct command_log *observer_command_log(struct observer *observer, enum command
     return &observer->logs[kind];
 }
 
+/* --- HOTKEYS ---------------------------------------------------------------------------------- */
+
+struct hotkeys *observer_hotkeys(const struct observer *observer) {
+    return observer->hotkeys;
+}
+
+void observer_set_hotkeys(struct observer *observer, struct hotkeys *hotkeys) {
+    hotkeys_destroy(observer->hotkeys);
+    observer->hotkeys = hotkeys;
+}
+
+static bool tracks_keys(const struct observer *observer) {
+    return observer->hotkeys != NULL && observer->hotkeys->is_active;
+}
+
 /* --- latency events ----------------------------------------------------------------------------
  */
 
@@ -391,6 +409,8 @@ static void note_seldom(struct server *server, struct session *session,
     int64_t threshold_ms = CONFIG_NUMBER(config, LATENCY_MONITOR_THRESHOLD);
     uint64_t took_us = observed->took_ns / 1000, took_ms = took_us / 1000;
     if (took_us >= slower_us) log_command(session, observed, COMMAND_LOG_SLOW, took_us);
+    if (tracks_keys(server->observer) && !observed->in_script)
+        hotkeys_count(server->observer->hotkeys, observed, request_size(server, observed));
     if (threshold_ms > 0 && took_ms >= (uint64_t)threshold_ms)
         note_latency(observer_latencies(server->observer, flags & COMMAND_FAST
                                                               ? LATENCY_FAST_COMMAND
@@ -452,7 +472,7 @@ static void observer_ran(struct session *session, const struct replica_observed 
         count_call(server, call);
     uint64_t slower_us = (uint64_t)CONFIG_NUMBER(&server->config, SLOWLOG_LOG_SLOWER_THAN);
     bool is_slow = observed->took_ns / 1000 >= slower_us; /* a negative one is beyond all */
-    if (UNLIKELY(is_slow || server->monitor_count > 0 ||
+    if (UNLIKELY(is_slow || server->monitor_count > 0 || tracks_keys(server->observer) ||
                  CONFIG_IS_ON(&server->config, CLUSTER_PRECHECK) ||
                  (session->is_standalone && may_change_with_shards(observed)) ||
                  CONFIG_NUMBER(&server->config, LATENCY_MONITOR_THRESHOLD) > 0))

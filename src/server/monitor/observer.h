@@ -1,6 +1,6 @@
 /* observer.h: what this node's commands cost: counts, times and errors of each row for INFO's
- * Commandstats and Latencystats and for LATENCY; the command logs; MONITOR's feed. Told by the
- * replica of every command that it carries out for a client of this node (replica.h,
+ * Commandstats and Latencystats and for LATENCY; the command logs; HOTKEYS; MONITOR's feed. Told
+ * by the replica of every command that it carries out for a client of this node (replica.h,
  * replica_observer).
  *
  * Times are those of running a command, on this node: a write's wait for the disk and the other
@@ -15,6 +15,7 @@
 
 struct server;
 struct observer;
+struct hotkeys;
 struct precheck;
 
 struct observer *observer_create(void);
@@ -42,6 +43,11 @@ const struct precheck *observer_precheck(const struct observer *observer);
 void observer_describe_breakage(const struct server *server, char *text, size_t size);
 
 struct command_log *observer_command_log(struct observer *observer, enum command_log_kind kind);
+
+/* The running or the last session of HOTKEYS, or NULL. */
+struct hotkeys *observer_hotkeys(const struct observer *observer);
+/* Takes over this session, or NULL, and destroys the previous one. */
+void observer_set_hotkeys(struct observer *observer, struct hotkeys *hotkeys);
 
 /* Latency events (latency-monitor-threshold): at most one sample a second, the worst of it. */
 enum latency_event { LATENCY_COMMAND, LATENCY_FAST_COMMAND, LATENCY_EVENTS };

@@ -5,17 +5,20 @@ of them. A row above LIMIT is measured again at the end, with more and longer ru
 import argparse
 import contextlib
 import hashlib
+import pathlib
+import re
 import resource
 import socket
 import statistics
 import subprocess
+import tempfile
 import threading
 import time
 from typing import NamedTuple
 
 import contenders
 import servers
-from broad_cases import COMMANDS, KEY_COUNTS, MEMORY, REDIS, SPACE, VALKEY, Case, Data, script
+from broad_cases import COMMANDS, KEY_COUNTS, MEMORY, REDIS, SPACE, USER_RULES, VALKEY, Case, Data, script
 from figures import FAILURES, Void, expect
 from repeating import REPEAT
 
@@ -54,7 +57,7 @@ def result_of(row, figures):
 
 def commands_of(request, number, other):
     return [[word.replace(SPACE, " ") for word in command.split()]
-            for command in request.replace("#", number).replace("@", other).split(";")]
+            for command in re.sub("(?<![-+])@", other, request.replace("#", number)).split(";")]
 
 
 def stored_scripts(case):
@@ -76,13 +79,34 @@ def send(options, node, kind, request, *counts):
         raise Void(done.stderr.decode(errors="replace").strip()[:200])
 
 
+def send_raw(node, case, pipelines):
+    """One client, which reads the replies without parsing them."""
+    commands = [*commands_of(case.request, "", "") * case.load.pipeline, ["ECHO", "the end"]]
+    with node.connect() as connection:
+        connection.socket.sendall(servers.encode(["HELLO", case.raw_protocol]))
+        for _ in range(pipelines):
+            connection.socket.sendall(b"".join(map(servers.encode, commands)))
+            tail = b""
+            while not tail.endswith(b"\nthe end\r\n"):
+                if not (received := connection.socket.recv(1 << 20)):
+                    raise Void("the server has closed the connection")
+                tail = tail[-16:] + received[-16:]
+
+
 @contextlib.contextmanager
 def started(options, syncs=None):
     """Yields the three servers by name."""
-    everyone = [contenders.hamok(options, 1, NO_SNAPSHOTS), contenders.redis(options, NO_REWRITES, syncs),
-                contenders.valkey(options, syncs, NO_REWRITES)]
-    with contenders.started(everyone) as clusters:
-        yield dict(zip((HAMOK, REDIS, VALKEY), clusters.values()))
+    with tempfile.TemporaryDirectory() as directory:
+        def with_acl_file(name, directives):
+            path = pathlib.Path(directory, name)
+            path.touch()
+            return [*directives, "--aclfile", str(path)]
+
+        everyone = [contenders.hamok(options, 1, with_acl_file(HAMOK, NO_SNAPSHOTS)),
+                    contenders.redis(options, with_acl_file(REDIS, NO_REWRITES), syncs),
+                    contenders.valkey(options, syncs, with_acl_file(VALKEY, NO_REWRITES))]
+        with contenders.started(everyone) as clusters:
+            yield dict(zip((HAMOK, REDIS, VALKEY), clusters.values()))
 
 
 @contextlib.contextmanager
@@ -119,6 +143,10 @@ def prepared(cluster, case):
         for name, value in case.settings:
             stack.callback(connection.call, "CONFIG", "SET", *connection.call("CONFIG", "GET", name))
             connection.call("CONFIG", "SET", name, value)
+        if case.users > 0:
+            numbers = [f"{number:012d}" for number in range(case.users)]
+            stack.callback(connection.call, "ACL", "DELUSER", *(f"user:{number}" for number in numbers))
+            connection.load(commands_of(f"ACL SETUSER user:# {USER_RULES}", number, number)[0] for number in numbers)
         for _ in range(case.idle_clients):
             stack.enter_context(node.connect()).call("PING")
         for _ in range(case.subscribers):
@@ -140,7 +168,10 @@ def measure_command(options, clusters, case, rounds, run_cpu_s):
         """Also sizes the server's next run."""
         node, requests = clusters[name].nodes[0], batches[name] * batch
         before_s = node.cpu_s()
-        send(options, node, kind, request, requests, case.load.clients, case.load.pipeline, case.numbers)
+        if case.raw_protocol:
+            send_raw(node, case, batches[name])
+        else:
+            send(options, node, kind, request, requests, case.load.clients, case.load.pipeline, case.numbers)
         cpu_s = node.cpu_s() - before_s
         batches[name] = max(1, round(batches[name] * run_cpu_s * options.run_seconds / cpu_s))
         return cpu_s * 1e6 / requests

@@ -1,8 +1,8 @@
 """The rows of the broad comparison (broad.py). The commands also train the profile-guided build (train.py).
 
 Commands are words with spaces between them, and ";" separates the commands of one request. Each # stands for the
-request's number, and each @ for another random one. Both have 12 digits. A row must cost the same however often it has
-run, so a command that removes something is paired with one that adds it."""
+request's number, and each @ for another random one. Both have 12 digits. ACL categories keep their @. A row must
+cost the same however often it has run, so a command that removes something is paired with one that adds it."""
 from typing import NamedTuple
 
 REDIS, VALKEY = "Redis", "Valkey"
@@ -30,6 +30,8 @@ class Case(NamedTuple):
     peers: tuple = (REDIS, VALKEY)
     settings: tuple = ()       # pairs for CONFIG SET
     idle_clients: int = 0
+    raw_protocol: int = 0      # 2 or 3, for replies that `mix` cannot parse: RESP3, or deeply nested ones
+    users: int = 0             # with the names user:#
     subscribers: int = 0       # of the channel `news`
     scripts: int = 0           # that are loaded; <sha> in the request names a random one
     may_be_empty: bool = False  # Otherwise, a last reply such as nil or 0 shows that the row has missed its data.
@@ -55,6 +57,8 @@ VALUE, KIB, LARGE = "v" * 32, "v" * 1024, "v" * 65536
 DIGEST = "05c891635620db97"  # of VALUE
 FAR_S = 4_000_000_000  # a Unix time
 SYNC = "Hamok syncs before it replies, and the peers once a second"
+USERS_SYNC = "Hamok syncs each change of users, and the peers keep it in memory"
+USER_RULES = "on >password:@ ~tenant:#:* +@read +@write -@dangerous"
 
 
 def numbered(element, count):
@@ -331,6 +335,15 @@ SERVER = [
     Case("CLIENT LIST, 100 clients", "CLIENT LIST", load=LONE, idle_clients=100),
     Case("CONFIG GET of one name", "CONFIG GET maxmemory"),
     Case("COMMAND INFO", "COMMAND INFO get"),
+    *(Case(f"{request}, RESP{protocol}", request, load=SLOW, raw_protocol=protocol)
+      for request in ("COMMAND", "COMMAND DOCS") for protocol in (2, 3)),
+    Case("COMMAND COUNT", "COMMAND COUNT"),
+    *(Case(f"ACL SETUSER, {name}", f"ACL SETUSER user:# reset {USER_RULES}", load=load, numbers=users, users=users,
+           idle_clients=clients, reason=USERS_SYNC)
+      for name, load, users, clients in (("5,000 users", UNPIPELINED, 5000, 0), ("5,000 clients", UNPIPELINED, 10, 5000),
+                                         ("5,000 users, one client", LONE, 5000, 0))),
+    Case("ACL SETUSER and ACL SAVE, 5,000 users", f"ACL SETUSER user:# reset {USER_RULES}; ACL SAVE", load=LONE,
+         numbers=5000, users=5000, reason="Hamok also records a hash of each line, to detect later edits of the file"),
     Case("INFO", "INFO", load=LONE),
     Case("INFO, 5,000 clients", "INFO", load=LONE, idle_clients=5000),
     *(Case(f"INFO {section}", f"INFO {section}", load=LONE) for section in ("server", "memory", "replication")),

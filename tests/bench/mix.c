@@ -231,7 +231,8 @@ static void read_request(struct load *load, bool picks) {
         request->size /= load->variants;
     }
     for (size_t at = 0; at + DIGITS <= request->size; at++) {
-        if (request->data[at] != '#' && request->data[at] != '@') continue;
+        const char *place = request->data + at;
+        if ((*place != '#' && *place != '@') || place[DIGITS - 1] != *place) continue;
         buffer_append(&load->places, &at, sizeof(at));
         at += DIGITS - 1;
     }

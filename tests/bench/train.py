@@ -42,5 +42,5 @@ def train(server, count, cases):
 
 if __name__ == "__main__":
     with scope.opened():
-        train(sys.argv[1], 1, COMMANDS)
+        train(sys.argv[1], 1, [case for case in COMMANDS if case.users == 0])
         train(sys.argv[1], 3, STRINGS)

@@ -105,16 +105,19 @@ bool config_split(struct bytes line, struct config_words *words) {
 
 void config_print_escaped(struct buffer *out, struct bytes word) {
     static const char escaped[] = "\n\r\t\a\b\"\\", letters[] = "nrtab\"\\";
+    size_t plain_from = 0;
     for (size_t i = 0; i < word.size; i++) {
         char c = word.data[i];
+        if (c >= ' ' && c < 127 && c != '"' && c != '\\') continue;
+        buffer_append_bytes(out, bytes_slice(word, plain_from, i - plain_from));
+        plain_from = i + 1;
         const char *found = c == '\0' ? NULL : strchr(escaped, c);
         if (found != NULL)
             buffer_append_format(out, "\\%c", letters[found - escaped]);
-        else if (c >= ' ' && c < 127)
-            buffer_append_byte(out, c);
         else
             buffer_append_format(out, "\\x%02x", (unsigned char)c);
     }
+    buffer_append_bytes(out, bytes_slice(word, plain_from, SIZE_MAX));
 }
 
 void config_print_quoted(struct buffer *out, struct bytes word) {

@@ -20,7 +20,7 @@ struct reading {
     const char *name;
     uint32_t line;
     struct hidden_text_file file;
-    const struct user_rules *by;
+    const struct user_rules *by; /* NULL: the rules are not checked */
     struct log_arguments *arguments;
     struct buffer *errors;
     struct table *users; /* of struct buffer: the names so far */
@@ -80,10 +80,10 @@ static void complain(struct reading *reading, struct bytes rule, const char *wro
 /* Tells of all rules that name what there is not, and of the first that is wrong otherwise: one of
  * those may be a password. */
 static void read_rules(struct reading *reading, struct bytes rest, struct buffer *line) {
-    struct user user;
+    struct user user = {0};
     struct bytes rule;
     bool is_told = false;
-    user_init(&user, reading->by);
+    if (reading->by != NULL) user_init(&user, reading->by);
     while (take_word(&rest, &rule)) {
         bool is_unknown;
         if (begins_comment(rule)) {
@@ -98,6 +98,7 @@ static void read_rules(struct reading *reading, struct bytes rest, struct buffer
         size_t at = line->size + 1;
         buffer_append_byte(line, ' ');
         password_hide(rule, line);
+        if (reading->by == NULL) continue;
         rule = bytes_slice(buffer_bytes(line), at, SIZE_MAX);
         const char *wrong = user_add_rule(&user, reading->by, rule, &is_unknown);
         if (wrong != NULL && (is_unknown || !is_told)) complain(reading, rule, wrong, is_unknown);
@@ -198,17 +199,22 @@ bool user_files_read_text(const char *name, struct bytes text, const struct user
     return read_text(name, text, by, arguments, &implies_default, errors);
 }
 
-void user_files_list_named(struct bytes text, const struct user_rules *by,
-                           struct log_arguments *lines) {
+void user_files_list_named(struct bytes text, struct log_arguments *lines) {
     struct log_arguments all = {0};
     struct buffer errors = {0};
     bool implies_default;
-    (void)read_text("", text, by, &all, &implies_default, &errors);
+    (void)read_text("", text, NULL, &all, &implies_default, &errors);
     log_arguments_end(&all);
     log_arguments_add_all(lines, all.args, all.count - implies_default);
     log_arguments_end(lines);
     log_arguments_clear(&all);
     buffer_clear(&errors);
+}
+
+void user_files_list_saved(struct bytes text, struct log_arguments *lines) {
+    for (struct bytes line; config_next_line(&text, &line);)
+        log_arguments_add(lines, bytes_slice(line, strlen("user "), SIZE_MAX));
+    log_arguments_end(lines);
 }
 
 bool user_files_fetch(const char *name, struct buffer *lines, struct buffer *errors) {

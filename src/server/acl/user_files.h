@@ -18,8 +18,9 @@ bool user_files_read(const char *name, const struct user_rules *by, struct log_a
 /* Only reads the file, for user_files_read_text(). Any thread may call it. */
 bool user_files_fetch(const char *name, struct buffer *lines, struct buffer *errors) MUST_USE;
 /* For a text that is known to be valid: its lines, without an implied one for "default". */
-void user_files_list_named(struct bytes text, const struct user_rules *by,
-                           struct log_arguments *lines);
+void user_files_list_named(struct bytes text, struct log_arguments *lines);
+/* The same, but faster, for a text that ACL SAVE has printed. */
+void user_files_list_saved(struct bytes text, struct log_arguments *lines);
 /* Appends `text`, in which the users of `items` have their lines from the ACL file `newer`. */
 void user_files_merge(struct bytes text, const struct config_items *items, struct bytes newer,
                       struct buffer *out);

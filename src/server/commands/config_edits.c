@@ -16,17 +16,16 @@ static struct user_rules rules_of(const struct command_call *call) {
 void config_edits_init(struct config_edits *edits, const struct command_call *call,
                        const struct config *files, struct bytes acl_text,
                        const struct config *running) {
-    struct user_rules by = rules_of(call);
     struct buffer text = {0};
     *edits = (struct config_edits){call, files, running};
     if (CONFIG_STRING(files, ACLFILE)[0] != '\0') {
-        user_files_list_named(acl_text, &by, &edits->file_users);
+        user_files_list_named(acl_text, &edits->file_users);
     } else {
         user_lines_add(files, &edits->file_users);
         log_arguments_end(&edits->file_users);
     }
     acl_print_users(call, &text);
-    user_files_list_named(buffer_bytes(&text), &by, &edits->running_users);
+    user_files_list_named(buffer_bytes(&text), &edits->running_users);
     buffer_clear(&text);
 }
 

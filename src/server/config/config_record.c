@@ -24,8 +24,6 @@
  * Each release ignores what follows its last "end". */
 #include "src/server/config/config_record.h"
 
-#include <inttypes.h>
-
 #include "base/config/config_text.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -96,9 +94,17 @@ struct line {
     uint64_t first, second;
 };
 
+static void put_number(struct buffer *out, uint64_t number) {
+    buffer_append_byte(out, ' ');
+    char *at = buffer_reserve(out, NUMBER_TEXT_MAX);
+    out->size += number_print_u64(at, number);
+}
+
 static void put_line(struct buffer *out, struct line line) {
     config_print_quoted(out, line.word);
-    buffer_append_format(out, " %" PRIu64 " %" PRIu64 "\n", line.first, line.second);
+    put_number(out, line.first);
+    put_number(out, line.second);
+    buffer_append_byte(out, '\n');
 }
 
 static void put_hashes(struct buffer *out, struct bytes word, const struct buffer *hashes) {

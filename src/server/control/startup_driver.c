@@ -354,16 +354,9 @@ const struct log_arguments *startup_driver_stored_users(const struct server *ser
     return startup_stored_users(server->startup_driver->machine);
 }
 
-static struct log_arguments read_acl_text(const struct server *server, struct bytes text) {
-    struct storages *storages = replica_storages(server->replica);
-    struct user_rules by = {.rights = storages_rights(storages, server->registry)};
-    struct log_arguments users = {0};
-    user_files_list_named(text, &by, &users);
-    return users;
-}
-
 void startup_driver_note_acl_save(struct server *server, struct bytes text) {
-    struct log_arguments users = read_acl_text(server, text);
+    struct log_arguments users = {0};
+    user_files_list_saved(text, &users);
     struct startup_actions actions = {0};
     startup_note_acl_save(server->startup_driver->machine, &users, &actions);
     carry_out(server, &actions);
@@ -371,7 +364,8 @@ void startup_driver_note_acl_save(struct server *server, struct bytes text) {
 }
 
 void startup_driver_note_acl_load(struct server *server, struct bytes text) {
-    struct log_arguments users = read_acl_text(server, text);
+    struct log_arguments users = {0};
+    user_files_list_named(text, &users);
     startup_note_acl_load(server->startup_driver->machine, replica_storages(server->replica),
                           &users);
     log_arguments_clear(&users);

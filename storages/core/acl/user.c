@@ -586,10 +586,16 @@ const char *user_flag_name(uint32_t flag) {
 }
 
 static void print_login(const struct user *user, struct buffer *out) {
-    for (uint32_t i = 0; i < USER_FLAGS; i++)
-        if (user->flags >> i & 1) buffer_append_format(out, "%s ", user_flag_name(i));
-    for (size_t at = 0; at < user->passwords.size; at += PASSWORD_SIZE)
-        buffer_append_format(out, "#%.*s ", PASSWORD_SIZE, user->passwords.data + at);
+    for (uint32_t i = 0; i < USER_FLAGS; i++) {
+        if ((user->flags >> i & 1) == 0) continue;
+        buffer_append_bytes(out, bytes_of_text(user_flag_name(i)));
+        buffer_append_byte(out, ' ');
+    }
+    for (size_t at = 0; at < user->passwords.size; at += PASSWORD_SIZE) {
+        buffer_append_byte(out, '#');
+        buffer_append(out, user->passwords.data + at, PASSWORD_SIZE);
+        buffer_append_byte(out, ' ');
+    }
 }
 
 typedef void selector_printer(const struct selector *selector, bool is_nested, struct buffer *out);
@@ -613,9 +619,20 @@ void user_print(const struct user *user, struct buffer *out) {
     print_user(user, print_for_client, out);
 }
 
+static bool patterns_have(const struct buffer *patterns, struct bytes text) {
+    struct bytes rest = buffer_bytes(patterns);
+    for (struct pattern pattern; pattern_next(&rest, &pattern);)
+        if (bytes_equal(pattern.text, text)) return true;
+    return false;
+}
+
 /* No pattern may follow "~*", so the pattern "*" is written as "%RW~*". A closing parenthesis and a
  * space end a selector, so a word that ends with one is followed by a tab. */
 static void print_for_file(const struct selector *selector, bool is_nested, struct buffer *out) {
+    if (!is_nested && (selector->all_keys || !patterns_have(&selector->keys, BYTES("*")))) {
+        print_selector(selector, out);
+        return;
+    }
     struct buffer shown = {0};
     print_selector(selector, &shown);
     struct bytes rest = buffer_bytes(&shown);

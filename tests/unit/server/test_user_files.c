@@ -128,3 +128,17 @@ Test(user_files, have_lines_in_redis_conf) {
     config_words_clear(&words);
     user_validator_destroy(&validator);
 }
+
+Test(user_files, a_saved_text_has_the_same_lines_without_parsing) {
+    const struct bytes text = BYTES("user  off resetchannels -@all\n"
+                                    "user a" NBSP " on " SECRET " ~a) &* -@all (~b)\t&* -@all)\n"
+                                    "user default on nopass ~* &* +@all\n");
+    struct log_arguments parsed = {0}, saved = {0};
+    user_files_list_named(text, &parsed);
+    user_files_list_saved(text, &saved);
+    cr_assert(parsed.count == 3 && saved.count == 3);
+    for (uint32_t i = 0; i < saved.count; i++)
+        cr_expect(bytes_equal(parsed.args[i], saved.args[i]), "line %u", i + 1);
+    log_arguments_clear(&parsed);
+    log_arguments_clear(&saved);
+}

@@ -71,13 +71,14 @@ static void take_letter(struct replica *replica, const struct letter *letter) {
 
 void replica_deliver(struct replica *replica) {
     struct outbox *outbox = storages_outbox(replica->storages);
-    uint64_t hurried = 0;         /* receivers stand together, mostly */
-    bool users_are_noted = false; /* one look sees all their changes */
+    uint64_t hurried = 0;               /* receivers stand together, mostly */
+    uint64_t noted_change = UINT64_MAX; /* one look sees all changes of users that are no wider */
     struct letter letter;
     while (outbox_take(outbox, &letter)) {
         if (letter.kind == LETTER_USERS) {
-            if (!users_are_noted) replica_note_users(replica);
-            users_are_noted = true;
+            if (letter.client >= noted_change) continue;
+            noted_change = letter.client;
+            replica_note_user_change(replica, (enum user_change)noted_change);
         } else if (letter_is_news(letter.kind)) {
             if (UNLIKELY(replica->taps.has_changes) && letter.kind != LETTER_READ)
                 replica->callbacks->gateway->keep_change(replica, &letter);

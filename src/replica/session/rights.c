@@ -246,6 +246,12 @@ static bool keeps_topics(struct session *session, const struct user *user) {
     return session->subscriptions == 0 || session_may_hear_all(session, user);
 }
 
+/* The driver has admitted it by users that this node's log has not come to yet. */
+static bool has_logged_in_early(const struct users *users, const struct session *session) {
+    return (session->user > users->last_number && session->user != USER_OPERATOR) ||
+           session->login.password.changes > users->changes;
+}
+
 void replica_session_log_in(struct replica *replica, struct session *session, uint32_t user) {
     bool switches = user != session->user;
     session->user = user;
@@ -256,18 +262,19 @@ void replica_session_log_in(struct replica *replica, struct session *session, ui
     session->login_barrier = 0;
     note_login(replica, session);
     bind(replica, session);
+    replica->has_early_login |= has_logged_in_early(storages_users(replica->storages), session);
 }
 
 void replica_session_note_password(struct session *session, struct used_password used) {
     session->login.password = used;
 }
 
-void replica_note_users(struct replica *replica) {
+static void review_sessions(struct replica *replica) {
     const struct users *users = storages_users(replica->storages);
-    /* An idle follower would learn of the commit only from the next heartbeat. */
-    if (replica->leading) replica->notify_nodes = UINT32_MAX;
+    replica->has_early_login = false;
     for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
         struct session *session = table_at(replica->sessions, i);
+        replica->has_early_login |= has_logged_in_early(users, session);
         follow_kills(replica, session);
         if (login_is_provisional(replica, session) || session->is_tolerated)
             provisional_login_review(replica, session);
@@ -284,4 +291,23 @@ void replica_note_users(struct replica *replica) {
         session_end(session, is_blocked ? SESSION_ENDS_NOW : SESSION_ENDS_AFTER_OUTPUT);
         session_mark_dirty(replica, session);
     }
+}
+
+/* Commands, keys and passwords are checked when they are used, so sessions store nothing of them.
+ * Only a client that caches by broadcast has to learn of other key permissions. */
+void replica_note_user_change(struct replica *replica, enum user_change change) {
+    /* An idle follower would learn of the commit only from the next heartbeat. */
+    if (replica->leading) replica->notify_nodes = UINT32_MAX;
+    replica->users_epoch += change == USER_CHANGE_ANY;
+    if (change <= USER_CHANGE_CHANNELS || replica->has_early_login ||
+        (change == USER_CHANGE_KEYS && replica->tracking.clients > 0))
+        review_sessions(replica);
+}
+
+void replica_note_users(struct replica *replica) {
+    replica_note_user_change(replica, USER_CHANGE_ANY);
+}
+
+uint64_t replica_users_epoch(const struct replica *replica) {
+    return replica->users_epoch;
 }

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "src/replica/session/session_internal.h"
+#include "storages/core/acl/user_change.h"
 #include "storages/core/acl/users.h"
 
 /* For sessions that ACL rules restrict, and for commands that log in or show users. */
@@ -27,3 +28,5 @@ bool replica_refuses(struct replica *replica, uint32_t user, struct session *ses
 /* Users have changed, or the state is another one: ends those of this node's clients whose user is
  * gone or was killed, or that listen to what is forbidden now. */
 void replica_note_users(struct replica *replica);
+/* The same for a single change. It visits the sessions only if the change can affect one. */
+void replica_note_user_change(struct replica *replica, enum user_change change);

@@ -871,6 +871,8 @@ const struct command_family *replica_family(void);
 /* The wall time on which the members agree; this node's own until it knows that. */
 int64_t replica_cluster_wall_ms(const struct replica *replica);
 
+/* Rises when "default" or a user with full permissions may have been changed, added or removed. */
+uint64_t replica_users_epoch(const struct replica *replica);
 /* The session is this user's from now on (storages/core/acl/users.h). */
 void replica_session_log_in(struct replica *replica, struct session *session, uint32_t user);
 /* Call after that if the login has used a password. */

@@ -588,6 +588,10 @@ struct replica {
     /* Written by: operations.c */
     struct admin_requests *admin;
 
+    /* Written by: session/rights.c */
+    uint64_t users_epoch; /* see replica_users_epoch() */
+    bool has_early_login; /* a session may have logged in by users that are not applied yet */
+
     /* Requests that are carried out later, scratch space, and counters. */
     /* Written by: all */
     bool tick_wanted;       /* a read met a deadline */

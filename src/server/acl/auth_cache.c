@@ -2,6 +2,9 @@
  * and what users_save() writes, if anything was ever said of users. Else "founding", as long as a
  * founder's files have some that the cluster may not know: a start that ends early must not open it
  * to all. Or "witness", if the node has never been a data node.
+ *
+ * The file admits only users with full permissions, so it omits the others, apart from "default".
+ * It still has the number of all changes, because they must wait until the log is that far.
  */
 #include "src/server/acl/auth_cache.h"
 
@@ -32,6 +35,8 @@ struct auth_cache {
     uint64_t first_barrier;                 /* since it serves. 0: not begun */
     uint64_t written_changes;               /* of users */
     bool is_stale, is_writing, is_founding; /* the last as written */
+    struct users listed;                    /* those that are written */
+    uint64_t listed_epoch;                  /* replica_users_epoch() of that copy, plus 1 */
     struct buffer text;                     /* lent to the disk while it is written */
     struct bytes span;
     struct after_sync write; /* is_writing includes this wait */
@@ -113,6 +118,30 @@ static void print_digest(const struct buffer *digest, struct buffer *out) {
     buffer_append_byte(out, '\n');
 }
 
+static void list_users(const struct server *server, struct users *listed) {
+    struct storages *storages = replica_storages(server->replica);
+    const struct users *users = storages_users(storages);
+    users_clear(listed);
+    for (uint32_t i = 0; i < users_count(users); i++) {
+        const struct account *account = users_at(users, i);
+        if (account->number != USER_DEFAULT &&
+            !user_is_free(storages_user(storages, server->registry, account->number)))
+            continue;
+        struct account *copy = users_add(listed, account_name(account), account->number, 0);
+        buffer_append_bytes(&copy->text, buffer_bytes(&account->text));
+    }
+}
+
+static void print_users(const struct server *server, const struct users *users) {
+    struct auth_cache *cache = server->access;
+    uint64_t epoch = replica_users_epoch(server->replica) + 1;
+    if (epoch != cache->listed_epoch) list_users(server, &cache->listed);
+    cache->listed_epoch = epoch;
+    cache->listed.changes = users->changes;
+    cache->listed.last_number = users->last_number;
+    users_save(&cache->listed, &cache->text);
+}
+
 static void print_file(struct server *server) {
     struct auth_cache *cache = server->access;
     const struct users *users = storages_users(replica_storages(server->replica));
@@ -123,7 +152,7 @@ static void print_file(struct server *server) {
     buffer_append_byte(&cache->text, '\n');
     print_digest(&cache->of_file, &cache->text);
     print_digest(&cache->of_client, &cache->text);
-    if (users->changes > 0) users_save(users, &cache->text);
+    if (users->changes > 0) print_users(server, users);
     if (cache->is_founding) buffer_append_bytes(&cache->text, founding_line);
 }
 
@@ -213,6 +242,7 @@ void auth_cache_begin(struct server *server) {
 void auth_cache_destroy(struct auth_cache *cache) {
     if (cache == NULL) return;
     users_clear(&cache->users);
+    users_clear(&cache->listed);
     buffer_clear(&cache->of_file);
     buffer_clear(&cache->of_client);
     buffer_clear(&cache->of_previous);

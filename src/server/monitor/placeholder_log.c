@@ -41,19 +41,27 @@ static void check_directives(struct placeholder_log *logged, const struct server
     }
 }
 
+/* This runs for all users after each change, so it compares only what follows a "#". */
+static bool has_digest(struct bytes text, const char *digests, size_t count) {
+    const char *mark;
+    while (text.size > PASSWORD_SIZE &&
+           (mark = memchr(text.data, '#', text.size - PASSWORD_SIZE)) != NULL) {
+        text = bytes_slice(text, (size_t)(mark + 1 - text.data), SIZE_MAX);
+        for (const char *at = digests; at < digests + count * PASSWORD_SIZE; at += PASSWORD_SIZE)
+            if (*at == *text.data && memcmp(at, text.data, PASSWORD_SIZE) == 0) return true;
+    }
+    return false;
+}
+
 static void list_users_with_placeholders(const struct users *users, struct buffer *names) {
-    char digests[COUNT_OF(placeholders)][PASSWORD_SIZE];
+    char digests[COUNT_OF(placeholders) * PASSWORD_SIZE];
     for (size_t i = 0; i < COUNT_OF(placeholders); i++)
-        password_digest(bytes_of_text(placeholders[i]), digests[i]);
+        password_digest(bytes_of_text(placeholders[i]), digests + i * PASSWORD_SIZE);
     for (uint32_t position = 0; position < users_count(users); position++) {
         const struct account *account = users_at(users, position);
-        for (size_t i = 0; i < COUNT_OF(placeholders); i++) {
-            if (memmem(account->text.data, account->text.size, digests[i], PASSWORD_SIZE) == NULL)
-                continue;
-            buffer_append_byte(names, ' ');
-            buffer_append_bytes(names, account_name(account));
-            break;
-        }
+        if (!has_digest(buffer_bytes(&account->text), digests, COUNT_OF(placeholders))) continue;
+        buffer_append_byte(names, ' ');
+        buffer_append_bytes(names, account_name(account));
     }
 }
 

@@ -2,6 +2,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/table.h"
+#include "storages/core/acl/user_change.h"
 #include "storages/core/acl/user_kills.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/keyspace/costs.h"
@@ -130,15 +131,17 @@ static bool is_default(struct bytes name) {
 }
 
 /* Whoever drives the storages looks at its clients when the unit has ended. */
-static void note_change(struct storages *storages, struct bytes name, struct bytes text) {
+static void note_change(struct storages *storages, struct bytes name, struct bytes text,
+                        enum user_change change) {
     storages->users.changes++;
     storages_mix_digest(storages, hash_bytes(name, 0));
     storages_mix_digest(storages, hash_bytes(text, 0));
-    outbox_note(&storages->outbox, LETTER_USERS, name, 0, 0);
+    outbox_note(&storages->outbox, LETTER_USERS, name, 0, change);
 }
 
 /* `text`: user_save() */
-static void set_rules(struct storages *storages, struct bytes name, struct bytes text) {
+static void set_rules(struct storages *storages, struct bytes name, struct bytes text,
+                      enum user_change change) {
     struct users *users = &storages->users;
     struct account *account = users_find(users, name);
     if (account == NULL) {
@@ -148,7 +151,7 @@ static void set_rules(struct storages *storages, struct bytes name, struct bytes
     account->text.size = 0;
     buffer_append_bytes(&account->text, text);
     user_clear(&account->rules);
-    note_change(storages, name, buffer_bytes(&account->text));
+    note_change(storages, name, buffer_bytes(&account->text), change);
 }
 
 /* What it has now; or begins with. */
@@ -169,6 +172,18 @@ static bool is_name(struct bytes name, struct buffer *complaint) {
     return false;
 }
 
+static enum user_change classify_change(const struct storages *storages,
+                                        const struct rights *rights, struct bytes name,
+                                        const struct user *after) {
+    if (is_default(name) || user_is_free(after)) return USER_CHANGE_ANY;
+    struct account *account = users_find(&storages->users, name);
+    if (account == NULL) return USER_CHANGE_OTHER;
+    const struct user *before = rules_of(account, rights);
+    if (user_is_free(before)) return USER_CHANGE_ANY;
+    if (user_channels_hash(before) != user_channels_hash(after)) return USER_CHANGE_CHANNELS;
+    return user_keys_hash(before) != user_keys_hash(after) ? USER_CHANGE_KEYS : USER_CHANGE_OTHER;
+}
+
 bool storages_change_user(struct storages *storages, const struct user_rules *by, struct bytes name,
                           const struct bytes *rules, uint32_t count, struct buffer *complaint) {
     struct user user;
@@ -178,7 +193,8 @@ bool storages_change_user(struct storages *storages, const struct user_rules *by
     bool is_good = user_change(&user, by, rules, count, complaint);
     if (is_good) {
         user_save(&user, &text);
-        set_rules(storages, name, buffer_bytes(&text));
+        set_rules(storages, name, buffer_bytes(&text),
+                  classify_change(storages, by->rights, name, &user));
     }
     user_clear(&user);
     buffer_clear(&text);
@@ -189,7 +205,7 @@ bool storages_delete_user(struct storages *storages, struct bytes name) {
     struct account *account = users_find(&storages->users, name);
     if (account == NULL || is_default(name)) return false;
     users_remove(&storages->users, account);
-    note_change(storages, name, (struct bytes){0});
+    note_change(storages, name, (struct bytes){0}, USER_CHANGE_ANY);
     return true;
 }
 
@@ -274,7 +290,8 @@ static bool set_named(struct storages *storages, const struct user_rules *by,
         size_t begin = i == 0 ? 0 : ends[i - 1];
         struct bytes text = bytes_slice(buffer_bytes(&texts), begin, ends[i] - begin);
         struct bytes name = user_line_name(lines[i]);
-        if (!has_rules(users_find(&storages->users, name), text)) set_rules(storages, name, text);
+        if (!has_rules(users_find(&storages->users, name), text))
+            set_rules(storages, name, text, USER_CHANGE_ANY);
         users_find(&storages->users, name)->list = storages->users.lists;
     }
     memory_release(ends);
@@ -292,7 +309,7 @@ bool storages_set_users(struct storages *storages, const struct user_rules *by,
 bool storages_add_users(struct storages *storages, const struct user_rules *by,
                         const struct bytes *lines, uint32_t count, struct buffer *complaint) {
     if (!set_named(storages, by, lines, count, complaint)) return false;
-    note_change(storages, BYTES("default"), (struct bytes){0});
+    note_change(storages, BYTES("default"), (struct bytes){0}, USER_CHANGE_ANY);
     return true;
 }
 
@@ -300,7 +317,8 @@ void storages_replace_users(struct storages *storages, const struct bytes *pairs
     struct users *users = &storages->users;
     users->lists++;
     for (const struct bytes *pair = pairs; pair < pairs + 2 * (size_t)count; pair += 2) {
-        if (!has_rules(users_find(users, pair[0]), pair[1])) set_rules(storages, pair[0], pair[1]);
+        if (!has_rules(users_find(users, pair[0]), pair[1]))
+            set_rules(storages, pair[0], pair[1], USER_CHANGE_ANY);
         users_find(users, pair[0])->list = users->lists;
     }
     delete_others(storages);

@@ -217,3 +217,24 @@ def test_loading_node(cluster):
     replies = poll(lambda: ask_while_loading(node, lines)) or [None] * len(lines)
     for line, reply in zip(lines, replies):
         check(str(reply).startswith(allowed.get(line, "-NOPERM")), f"{line} on a loading node: {reply}")
+
+
+@pytest.mark.cluster(nodes=1)
+def test_access_file_follows_each_change(cluster):
+    """It lists only the users that it can admit, and counts all changes, so that other logins wait for the replay."""
+    (node,) = cluster
+
+    def recorded():
+        changes, *users = pathlib.Path(node.directory, "access").read_text().splitlines()[3:] or ["0"]
+        return int(changes.split()[0]), {line.split()[1]: line.count("#") for line in users}
+
+    steps = [("SETUSER admin on >1 ~* &* +@all", {"admin": 1}), ("SETUSER app on >1 ~* +@all", {"admin": 1}),
+             ("SETUSER app off", {"admin": 1}), ("SETUSER admin >2", {"admin": 2}),
+             ("SETUSER app on &*", {"admin": 2, "app": 1}), ("SETUSER admin -del", {"app": 1}), ("DELUSER app", {}),
+             ("SETUSER default -del", {"default": 0})]
+    with Connection(node) as operator:
+        operator.ask("PING")
+        await_fact(pathlib.Path(node.directory, "access").exists, "the file is written")
+        for changes, (line, users) in enumerate(steps, 1):
+            check(operator.ask(f"ACL {line}") in ("+OK", 1), line)
+            await_fact(lambda wanted=(changes, users): recorded() == wanted, f"the file after {line}")

@@ -242,7 +242,7 @@ def test_logins_wait_for_the_users():
     users = [f"user kept on >1 {ALL}", "user reader on >1 ~* +@read"]
     with cluster(3, *users, "requirepass old", arguments=["--raft-unsealed-timeout", "600000"]) as members:
         node = members[0]
-        await_fact(lambda: "reader" in path(node, "access").read_text(), "the node remembers its users")
+        await_fact(lambda: "kept" in path(node, "access").read_text(), "the node remembers its users")
         for member in members:
             member.kill()
         write(node, *users, "requirepass new")

@@ -477,3 +477,22 @@ Test(rights, a_restart_does_not_replay_a_kill) {
     cr_assert(replica_box_settle(&box));
     exchange(working, "SET a 2\r\n", "+OK\r\n");
 }
+
+Test(rights, bind_a_session_that_loses_full_permissions) {
+    change_user("RAFT USER worker resetchannels allkeys allchannels +@all\r\n");
+    cr_expect_not(working->session->is_bound);
+    change_user("RAFT USER worker resetchannels -del\r\n");
+    cr_expect(working->session->is_bound);
+}
+
+/* The file `access` has admitted it, and the log then gives that number to a restricted user. */
+Test(rights, bind_a_session_that_has_logged_in_before_its_user_exists) {
+    struct replica *replica = box.replicas[working->node];
+    uint32_t number = storages_users(replica_storages(replica))->last_number + 2;
+    replica_session_log_in(replica, working->session, number);
+    change_user("RAFT USER first resetchannels on +get\r\n");
+    cr_expect_not(working->session->is_bound);
+    change_user("RAFT USER second resetchannels on +get\r\n");
+    cr_expect(working->session->is_bound);
+    cr_expect_not(replica->has_early_login, "later changes need not visit the sessions");
+}

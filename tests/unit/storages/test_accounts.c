@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "storages/core/acl/user_change.h"
 #include "storages/core/acl/users.h"
 #include "tests/unit/fixtures/storages_fixture.h"
 
@@ -193,12 +194,43 @@ Test(accounts, store_database_rules_only_if_they_restrict) {
     fixture_destroy(fixture);
 }
 
+Test(accounts, report_how_far_a_change_reaches) {
+    static const struct {
+        const char *name, *rule;
+        enum user_change change;
+    } steps[] = {
+        {"a", "on", USER_CHANGE_OTHER},       {"a", DIGEST, USER_CHANGE_OTHER},
+        {"a", "+@all", USER_CHANGE_OTHER},    {"a", "%R~key", USER_CHANGE_KEYS},
+        {"a", "%W~key", USER_CHANGE_KEYS},    {"a", "db=1", USER_CHANGE_KEYS},
+        {"a", "alldbs", USER_CHANGE_KEYS},    {"a", "&news", USER_CHANGE_CHANNELS},
+        {"a", "(&x)", USER_CHANGE_CHANNELS},  {"a", "allchannels", USER_CHANGE_CHANNELS},
+        {"a", "allkeys", USER_CHANGE_ANY},    {"a", "resetpass", USER_CHANGE_ANY},
+        {"a", "-get", USER_CHANGE_ANY},       {"a", "-set", USER_CHANGE_OTHER},
+        {"default", "-get", USER_CHANGE_ANY}, {"default", "resetpass", USER_CHANGE_ANY},
+    };
+    struct fixture *fixture = fixture_create();
+    (void)fixture_run(fixture, "%level 9");
+    fixture_set_checks(fixture, false); /* Only one of its states is changed. */
+    struct storages *storages = fixture_storages(fixture);
+    struct user_rules by = {.rights = storages_rights(storages, fixture_registry(fixture))};
+    for (size_t i = 0; i < COUNT_OF(steps); i++) {
+        struct bytes rule = bytes_of_text(steps[i].rule);
+        struct buffer complaint = {0};
+        struct letter letter;
+        cr_assert(storages_change_user(storages, &by, bytes_of_text(steps[i].name), &rule, 1,
+                                       &complaint));
+        cr_assert(outbox_take(storages_outbox(storages), &letter));
+        cr_expect_eq(letter.client, steps[i].change, "%s", steps[i].rule);
+    }
+    fixture_destroy(fixture);
+}
+
 Test(accounts, never_have_a_number_that_another_one_had) {
     struct fixture *fixture = fixture_create();
     struct storages *storages = begin(fixture);
     struct letter letter;
     fixture_set_checks(fixture, false); /* it is done in one of two */
-    (void)fixture_run(fixture, "RAFT USER alice resetchannels +@all");
+    (void)fixture_run(fixture, "RAFT USER alice resetchannels ~* +@all");
     uint32_t former = number_of(fixture, "alice");
     cr_expect(storages_delete_user(storages, BYTES("alice")));
     cr_expect(!storages_delete_user(storages, BYTES("alice")));

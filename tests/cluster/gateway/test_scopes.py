@@ -142,3 +142,14 @@ def test_reference_page(scopes):
     if os.environ.get("HAMOK_WRITE") == "yes":
         PAGE.write_text(wanted)
     check(lists in PAGE.read_text(), f"{PAGE.name} is current; otherwise run this test with HAMOK_WRITE=yes")
+
+
+def test_hotkeys_counts_the_keys_of_all_shards(groups):
+    with Connection(groups[0][0].standalone) as client:
+        expect(client.ask("HOTKEYS START METRICS 1 NET SLOTS 1 1"),
+               "-ERR SLOTS parameter cannot be used in non-cluster mode", "SLOTS")
+        lines = ("HOTKEYS START METRICS 1 NET", "SET a 1", "SET b 12", "HOTKEYS STOP")
+        expect([client.ask(line) for line in lines], ["+OK"] * 4, "a write for each shard")
+        found = client.ask("HOTKEYS GET")[0]
+        expect([found[5], found[-1]], [[[0, 16383]], ["b", 33, "a", 32]], "the slots and the bytes")
+        expect(client.ask("HOTKEYS RESET"), "+OK", "RESET")

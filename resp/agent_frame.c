@@ -1,7 +1,7 @@
 /* agent_frame.c: see agent_frame.h. */
 #include "resp/agent_frame.h"
 
-enum { PART_SIZES_AT = 32 };
+enum { PART_SIZES_AT = 32, MESSAGES_AT = 48 };
 
 void agent_frame_write_header(const struct agent_frame *frame, char at[static AGENT_HEADER_SIZE]) {
     at[0] = AGENT_FRAME_MARK;
@@ -12,6 +12,7 @@ void agent_frame_write_header(const struct agent_frame *frame, char at[static AG
     store_u64(at + 16, frame->replies.size);
     store_u32(at + 24, frame->bulk_max);
     store_u32(at + 28, frame->command_max);
+    store_u64(at + MESSAGES_AT, frame->messages);
     for (size_t i = 0; i < AGENT_PARTS; i++)
         store_u32(at + PART_SIZES_AT + 4 * i, (uint32_t)frame->parts[i].size);
 }
@@ -30,6 +31,7 @@ size_t agent_frame_read(struct bytes input, struct agent_frame *frame) {
                                   .flags = load_u16(at + 2),
                                   .consumed = load_u32(at + 4),
                                   .ledger = load_u64(at + 8),
+                                  .messages = load_u64(at + MESSAGES_AT),
                                   .bulk_max = load_u32(at + 24),
                                   .command_max = load_u32(at + 28),
                                   .replies = bytes_of(at + AGENT_HEADER_SIZE, replies_size)};

@@ -12,14 +12,15 @@
  *       24     4  the longest argument that the node accepts
  *       28     4  the longest command that it accepts
  *       32   4*4  size of each part
- *       48     …  the replies, and then the parts in their order
+ *       48     8  how many of the ledger's messages have been sent, with those in this frame
+ *       56     …  the replies, and then the parts in their order
  *
- * Without AGENT_DONE, a frame has only replies and the flags AGENT_BLOCKED and AGENT_CLOSE. */
+ * Without AGENT_DONE, a frame has only messages, their count, AGENT_BLOCKED and AGENT_CLOSE. */
 #pragma once
 
 #include "base/buffer.h"
 
-enum { AGENT_FRAME_MARK = '@', AGENT_HEADER_SIZE = 48 };
+enum { AGENT_FRAME_MARK = '@', AGENT_HEADER_SIZE = 56 };
 
 /* A node that runs a long script sends this line between the replies to AGENT PING. */
 #define AGENT_BUSY_LINE "+busy"
@@ -36,9 +37,10 @@ enum agent_flag {
     AGENT_APPENDS = 1 << 5,   /* AGENT_TRANSACTION is added to the previous one */
     /* The state of the connection after the round. */
     AGENT_NEEDS_LOGIN = 1 << 6,
-    AGENT_PINNED = 1 << 7, /* it receives messages, which a move would lose */
-    AGENT_CACHES = 1 << 8, /* it receives invalidations in RESP3 */
-    AGENT_POPPED = 1 << 9, /* END can put back what the round has popped, until the next one */
+    AGENT_PINNED = 1 << 7,      /* a move would lose its messages or invalidations */
+    AGENT_CACHES = 1 << 8,      /* it receives invalidations in RESP3 */
+    AGENT_POPPED = 1 << 9,      /* END can put back what the round has popped, until the next one */
+    AGENT_SUBSCRIBED = 1 << 10, /* its ledger has subscriptions */
 };
 
 /* The parts before AGENT_MEMBERS are commands. RESUME carries them in this order. */
@@ -54,7 +56,7 @@ struct agent_frame {
     uint8_t replaced;
     uint16_t flags;
     uint32_t consumed;
-    uint64_t ledger;
+    uint64_t ledger, messages;
     uint32_t bulk_max, command_max;
     struct bytes replies, parts[AGENT_PARTS];
 };

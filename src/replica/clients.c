@@ -150,7 +150,9 @@ struct session *replica_next_dirty(struct replica *replica) {
 bool replica_session_unsubscribe(struct replica *replica, struct session *session) {
     if (session->subscriptions == 0 || replica->state != REPLICA_RUNNING) return false;
     const struct bytes name = BYTES("reset");
-    struct command_record fields = {.id = RECORD_CLIENT_GONE, .client = session->id};
+    struct command_record fields = {.id = RECORD_CLIENT_GONE,
+                                    .db = session->agent == NULL ? 0 : GONE_RESET,
+                                    .client = session->id};
     session_push_write(replica, session, &(struct request){.args = &name, .silent = true});
     batch_append(replica_open_batch(replica), &fields, NULL, session);
     session->ledger.id = 0;

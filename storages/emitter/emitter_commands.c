@@ -11,12 +11,8 @@
 #include "storages/core/subscribers/emitter_internal.h"
 #include "storages/core/units/whole_unit.h"
 
-static struct subscriber_id caller(const struct command_call *call) {
-    return (struct subscriber_id){call->origin, call->client};
-}
-
 static struct subscriber *caller_subscriber(struct command_call *call) {
-    return subscriber_find(storages_emitter(call->storages), caller(call));
+    return subscriber_find(storages_emitter(call->storages), emitter_caller(call));
 }
 
 /* What confirmations call it is the command's name. */
@@ -62,7 +58,8 @@ static void run_subscribe(struct command_call *call) {
         return;
     }
     for (uint32_t i = 1; i < call->count; i++) {
-        emitter_subscribe(storages_emitter(call->storages), caller(call), kind, call->args[i]);
+        emitter_subscribe(storages_emitter(call->storages), emitter_caller(call), kind,
+                          call->args[i]);
         confirm(call, &call->args[i], count_to_tell(caller_subscriber(call), kind));
     }
 }

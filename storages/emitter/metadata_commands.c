@@ -3,6 +3,7 @@
 
 #include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/costs.h"
+#include "storages/core/keyspace/publish.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/work.h"
 #include "storages/core/subscribers/emitter_internal.h"
@@ -22,8 +23,7 @@ static void run_setmeta(struct command_call *call) {
         return;
     }
     struct emitter *emitter = storages_emitter(call->storages);
-    struct subscriber *subscriber =
-        subscriber_find(emitter, (struct subscriber_id){call->origin, call->client});
+    struct subscriber *subscriber = subscriber_find(emitter, emitter_caller(call));
     const struct topic *channel =
         subscriber == NULL ? NULL
                            : table_get(subscriber->topics[TOPIC_CHANNEL], call->args[ARG_CHANNEL]);

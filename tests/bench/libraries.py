@@ -24,8 +24,6 @@ def setups(options):
 def run_once(create, faults):
     with scope.opened(), create() as setup:
         names = push_pop.available()
-        if not setup.hides_faults:
-            names.remove("celery-alone")
         if setup.settings["sentinels"]:
             names.remove("redis-py-url")
         try:

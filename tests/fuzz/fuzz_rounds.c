@@ -4,8 +4,9 @@
  * In the text, `;` ends a command, `&` is the user's own ledger, and `%` and `^` are those of
  * another user, the victim. After an action in upper case, no time passes.
  *
- * The victim has a kept reply and a blocked command. Both must stay secret and intact. The nodes
- * must agree, also after a replay, and must keep nothing once all ledgers have expired. */
+ * The victim has a kept reply, a blocked command and a message. All must stay secret and intact.
+ * The nodes must agree, also after a replay, and must keep nothing once all ledgers have expired.
+ */
 #include <ctype.h>
 
 #include "resp/agent_frame.h"
@@ -25,13 +26,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 /* What an agent knows of a client. */
 struct agent_client {
     struct box_client *links[LINKS];
-    uint64_t ledger, epoch, round;
+    uint64_t ledger, epoch, round, messages;
     struct buffer replies;
 };
 
 struct scene {
     struct replica_box box;
-    struct agent_client user, keeper, waiter;
+    struct agent_client user, keeper, waiter, listener;
     uint32_t restarts;
 };
 
@@ -79,8 +80,9 @@ static void send_resume(struct scene *scene, struct agent_client *client, uint32
     struct buffer request = {0};
     disconnect(scene, &client->links[link]);
     client->links[link] = replica_box_client(&scene->box, node);
-    buffer_append_format(&request, "AGENT RESUME %zu %llu %llu 0\r\n", state.size,
-                         (unsigned long long)client->ledger, (unsigned long long)++client->epoch);
+    buffer_append_format(&request, "AGENT RESUME %zu %llu %llu 0 %llu\r\n", state.size,
+                         (unsigned long long)client->ledger, (unsigned long long)++client->epoch,
+                         (unsigned long long)client->messages);
     buffer_append_bytes(&request, state);
     send_bytes(scene, client->links[link], buffer_bytes(&request));
     buffer_clear(&request);
@@ -124,6 +126,7 @@ static void run(struct scene *scene) {
         read_frames(scene, &scene->user, i);
     read_frames(scene, &scene->keeper, 0);
     read_frames(scene, &scene->waiter, 0);
+    read_frames(scene, &scene->listener, 0);
     for (uint32_t node = 1; node <= NODES; node++)
         CHECK(ledgers_of(scene, node)->kept_bytes <= 2 * KEPT_BYTES_MAX);
 }
@@ -186,6 +189,9 @@ static void run_line(struct scene *scene, struct bytes line) {
     case 'c': /* close */
         disconnect(scene, &user->links[link]);
         break;
+    case 'h': /* it claims to have so many messages */
+        user->messages = (uint64_t)digit - '0';
+        break;
     case 's':
         (void)replica_box_snapshot(&scene->box, node);
         break;
@@ -204,6 +210,7 @@ static void run_line(struct scene *scene, struct bytes line) {
 #define VICTIM_LOGIN BYTES("AUTH victim " SECRET "\r\n")
 #define KEEPER_ROUND BYTES("GETSET v:key other\r\n")
 #define WAITER_ROUND BYTES("BLPOP v:list 0\r\n")
+#define LISTENER_ROUND BYTES("SUBSCRIBE v\r\n")
 #define USER_RULES                                                                                 \
     " reset on nopass ~a* &a* +@connection +@transaction +@list +@pubsub +agent +get +set "        \
     "+getset "                                                                                     \
@@ -252,11 +259,13 @@ static void begin(struct scene *scene) {
         limit_memory(scene, node);
     command(scene,
             "SET v:key " SECRET "\r\nSETRANGE a:large 199999 x\r\n"
-            "RAFT USER victim resetchannels on nopass ~v* +@all\r\n"
+            "RAFT USER victim resetchannels on nopass ~v* &v +@all\r\n"
             "RAFT USER other resetchannels" USER_RULES "RAFT USER default resetchannels" USER_RULES,
             "+OK\r\n:200000\r\n+OK\r\n+OK\r\n+OK\r\n");
     begin_victim(scene, &scene->keeper, KEEPER_ROUND);
     begin_victim(scene, &scene->waiter, WAITER_ROUND);
+    begin_victim(scene, &scene->listener, LISTENER_ROUND);
+    command(scene, "AUTH victim " SECRET "\r\nPUBLISH v " SECRET "\r\n", "+OK\r\n:1\r\n");
 }
 
 static void check_agreement(struct scene *scene) {
@@ -276,6 +285,9 @@ static void end(struct scene *scene) {
     check_victim(scene, &scene->keeper, KEEPER_ROUND, BYTES("$7\r\n" SECRET "\r\n"));
     check_victim(scene, &scene->waiter, WAITER_ROUND,
                  BYTES("*2\r\n$6\r\nv:list\r\n$7\r\n" SECRET "\r\n"));
+    check_victim(scene, &scene->listener, LISTENER_ROUND,
+                 BYTES("*3\r\n$9\r\nsubscribe\r\n$1\r\nv\r\n:1\r\n"
+                       "*3\r\n$7\r\nmessage\r\n$1\r\nv\r\n$7\r\n" SECRET "\r\n"));
     for (uint32_t i = 0; i < LINKS; i++)
         disconnect(scene, &scene->user.links[i]);
     run(scene);
@@ -289,6 +301,8 @@ static void end(struct scene *scene) {
         replica_box_run(&scene->box, STEP_US);
     }
     CHECK(ledgers_of(scene, 1)->kept_bytes + ledgers_of(scene, 2)->kept_bytes == 0);
+    for (int kind = 0; kind < TOPIC_KINDS; kind++)
+        CHECK(emitter_topics(ledgers_of(scene, 1)->emitter, kind) == 0);
     replica_box_clear(&scene->box);
 }
 

@@ -5,8 +5,9 @@ import struct
 from harness.connection import Connection, request
 
 DONE, BLOCKED, CLOSE, NO_LEDGER, NOT_KEPT, APPENDS, NEEDS_LOGIN, PINNED, CACHES = (1 << bit for bit in range(9))
+SUBSCRIBED = 1 << 10
 LOGIN, SETTINGS, TRANSACTION, MEMBERS = range(4)
-HEADER = struct.Struct("<cBHIQQII4I")
+HEADER = struct.Struct("<cBHIQQII4IQ")
 Frame = collections.namedtuple("Frame", "flags consumed replies")
 
 
@@ -25,7 +26,7 @@ class Link:
 
     def __init__(self, node, context=None):
         self.parts = [b""] * 4
-        self.ledger = self.epoch = self.number = self.moves = 0
+        self.ledger = self.epoch = self.number = self.moves = self.messages = 0
         self.sent = self.pushed = b""
         self.context = context
         self.connect(node)
@@ -34,7 +35,7 @@ class Link:
         self.connection = Connection(node, self.context)
         state = b"".join(self.parts[:MEMBERS])
         self.epoch += 1
-        self.write(request("AGENT", "RESUME", len(state), self.ledger, self.epoch, self.moves) + state)
+        self.write(request("AGENT", "RESUME", len(state), self.ledger, self.epoch, self.moves, self.messages) + state)
         self.resumed = self.trailer()
 
     def move(self, node):
@@ -56,10 +57,12 @@ class Link:
             raise Refused(self.connection.file.readline().decode().rstrip())
         if first == b"":
             return None
-        mark, replaced, flags, consumed, ledger, size, *limits_and_sizes = HEADER.unpack(
+        mark, replaced, flags, consumed, ledger, size, *limits_and_sizes, messages = HEADER.unpack(
             first + self.connection.file.read(HEADER.size - 1))
         assert mark == b"@"
         replies, *parts = [self.connection.file.read(size) for size in (size, *limits_and_sizes[2:])]
+        if notes_state and not flags & NOT_KEPT and (replies or flags & DONE):
+            self.messages = messages
         if flags & DONE and notes_state:
             self.ledger = ledger
             for part, text in enumerate(parts):

@@ -41,8 +41,6 @@ LIBRARIES = {
     "bullmq": Library("BullMQ {}", "mjs", interval=0.01, recovery_seconds=90),  # It repeats stalled jobs.
     "sidekiq": Library("Sidekiq {}", "rb", has_worker=True, interval=0.005),
     "celery": Library("Celery {}", "py", has_worker=True, interval=0.02),
-    # A worker with subscriptions starts again when the agent closes them.
-    "celery-alone": Library("Celery {} without subscriptions", "py", has_worker=True, interval=0.02),
 }
 
 

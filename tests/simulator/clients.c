@@ -231,9 +231,8 @@ static void create_fillers(struct world *world) {
     }
 }
 
-/* The checkers of subscribers need to know the client's node. */
 static void choose_path(struct world *world, struct client *client, bool may_use_agent) {
-    client->uses_agent = may_use_agent && !client->listens;
+    client->uses_agent = may_use_agent && (!client->listens || world_chance(world, 850));
     client->think_us = (client->uses_agent ? 4000u : 32000u) << world_below(world, 4);
     if (!client->uses_agent) return;
     client->node = 0;
@@ -1251,6 +1250,7 @@ static void pipeline(struct world *world, uint32_t index) {
             presence_ask(world, index, &out);
         else
             publishing_listen(world, index, &out);
+        if (out.size > 0 && client->uses_agent) client->asked_us = world->now_us;
         if (out.size > 0) send_to_node(client, &out);
         buffer_clear(&out);
         return;
@@ -1435,6 +1435,11 @@ static bool read_results(struct history_operation *operation, enum waiting_for w
 
 /* A listener that is told an error is put out behind it, or tries again on a new connection. */
 static void take_news(struct world *world, uint32_t index, const struct reply_value *value) {
+    struct client *client = &world->clients->at[index];
+    if (client->uses_agent) {
+        agents_check_reply(world, index, client->asked_us, value);
+        client->asked_us = world->now_us; /* It waits for the next message from now on. */
+    }
     if (value->type == REPLY_ERROR) {
         disconnect(world, index);
     } else if (presence_has_client(world, index)) {

@@ -92,6 +92,7 @@ const struct planted_bug planted_bugs[] = {
     {"write-after-read", "agent", IN_AGENT(WRITE_AFTER_READ), .seeds_max = 60},
     {"return-after-resume", "agent", IN_AGENT(RETURN_AFTER_RESUME), .seeds_max = 400},
     {"recreate-ledger", "agent", IN_AGENT(RECREATE_LEDGER), .seeds_max = 200},
+    {"skip-missed-messages", "agent", IN_AGENT(SKIP_MISSED), .seeds_max = 60},
     {"witness-unsynced", "rule 13", IN_WITNESS(UNSYNCED), .seeds_max = 20},
     {"witness-older-file", "rule 13", IN_WITNESS(OLDER_FILE), .seeds_max = 20},
     {"witness-drops-suffix", "rule 13", IN_WITNESS(DROPS_SUFFIX), .seeds_max = 20},

@@ -77,15 +77,17 @@ void presence_ask(struct world *world, uint32_t client, struct buffer *out) {
     struct follower *follower = &world->presence->followers[client];
     if (follower->replies_due > 0 || world->healed) return;
     follower->replies_due = 1;
+    bool uses_agent = clients_node_of(world, client) == 0;
     if (!follower->has_begun) {
+        if (uses_agent) dialogue_write(out, "HELLO 3");
         dialogue_write(out, "SUBSCRIBE __pubsub__:p __raft__:leader __raft__:members");
-        follower->replies_due = EVENT_CHANNELS;
+        follower->replies_due = EVENT_CHANNELS + uses_agent;
         follower->has_begun = true;
     } else if (!follower->is_subscribed || world_chance(world, 200)) {
         dialogue_write(out, follower->is_subscribed ? "UNSUBSCRIBE p" : "SUBSCRIBE p");
         follower->is_subscribed = !follower->is_subscribed;
         follower->metadata = 0;
-    } else if (world_chance(world, 500)) {
+    } else if ((uses_agent && follower->metadata == 0) || world_chance(world, 500)) {
         set_metadata(world->presence, follower, out);
     } else {
         dialogue_write(out, "PUBSUB SUBSCRIBERS p");
@@ -146,6 +148,9 @@ static bool take_subscribers(struct world *world, uint32_t client, const struct 
     bool is_listed = false, is_equal = true;
     for (size_t i = 0; i < list->count; i++) {
         struct roster_entry listed = read_entry(&list->elements[i]);
+        /* A client of the agent has node 0, and finds its id by its metadata. */
+        if (listed.node == 0 && listed.metadata == follower->metadata && follower->id == 0)
+            follower->id = listed.id;
         if (listed.node == clients_node_of(world, client) && listed.id == follower->id) {
             is_listed = true;
             is_equal &= listed.metadata == follower->metadata;
@@ -156,7 +161,7 @@ static bool take_subscribers(struct world *world, uint32_t client, const struct 
         is_equal &= entry != NULL && entry->metadata == listed.metadata;
     }
     /* Then the cluster has dropped its node's subscribers, and the connection is about to end. */
-    if (!is_listed) return true;
+    if (!is_listed) return clients_node_of(world, client) != 0;
     world->result->figures.rosters_compared += follower->has_roster;
     follower->has_roster = true;
     return is_equal && list->count == follower->roster_size + 1;

@@ -177,6 +177,7 @@ struct session {
 
     /* From the last trailer. */
     uint64_t ledger, epoch;
+    uint64_t messages; /* of the ledger, which the client has been given */
     uint16_t flags;
     uint32_t bulk_max, command_max;
     struct buffer state[AGENT_MEMBERS];
@@ -190,6 +191,10 @@ struct session {
     uint32_t stalled_ms;      /* with work, but without a node that works */
     struct session *previous, *next;
 };
+
+static inline bool session_is_subscribed(const struct session *session) {
+    return (session->flags & AGENT_SUBSCRIBED) != 0;
+}
 
 struct session *session_create(struct agent *agent);
 void session_destroy(struct agent *agent, struct session *session);

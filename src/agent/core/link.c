@@ -35,8 +35,9 @@ static void send_resume(struct agent *agent, struct session *session) {
     size_t size = 0;
     for (size_t i = 0; i < COUNT_OF(session->state); i++)
         size += session->state[i].size;
-    uint64_t numbers[] = {size, session->ledger, ++session->epoch, agent->node_changes};
-    write_request(agent, session->link, BYTES("*6\r\n$5\r\nAGENT\r\n$6\r\nRESUME\r\n"), numbers,
+    uint64_t numbers[] = {size, session->ledger, ++session->epoch, agent->node_changes,
+                          session->messages};
+    write_request(agent, session->link, BYTES("*7\r\n$5\r\nAGENT\r\n$6\r\nRESUME\r\n"), numbers,
                   COUNT_OF(numbers));
     for (size_t i = 0; i < COUNT_OF(session->state); i++)
         channel_write(agent, session->link, buffer_bytes(&session->state[i]));
@@ -69,7 +70,7 @@ static void release_link(struct agent *agent, struct session *session, bool send
 }
 
 /* If a round is in doubt, END keeps a frozen node from running it late, and puts back what it has
- * popped. Otherwise the ledger may as well expire. */
+ * popped. END also removes subscriptions. Otherwise the ledger may as well expire. */
 void link_end(struct agent *agent, struct session *session) {
     bool can_end = session->link_state == LINK_READY && !session->round.is_open;
     if (session->round.size > 0) session->unread_round = session->round_number;
@@ -81,7 +82,7 @@ void link_end(struct agent *agent, struct session *session) {
         session->link_state = LINK_ENDING;
         channel_pause(agent, session->link, false);
     }
-    if (session->unread_round == 0) session->ledger = 0;
+    if (session->unread_round == 0 && !session_is_subscribed(session)) session->ledger = 0;
     if (session->link != NULL && (!can_end || session->ledger == 0))
         release_link(agent, session, can_end);
 }
@@ -91,20 +92,21 @@ static void invalidate_cache(struct agent *agent, struct session *session) {
         channel_write(agent, session->client, BYTES(">2\r\n$10\r\ninvalidate\r\n_\r\n"));
 }
 
-/* Without a round in doubt, the next write opens a new ledger, which costs as much as resuming. */
+/* Without subscriptions or a round in doubt, the next write opens a new ledger, which costs as much
+ * as resuming. */
 void link_lose(struct agent *agent, struct session *session) {
     struct round *round = &session->round;
     bool was_ready = session->link_state == LINK_READY;
-    if (round->size == 0) *round = (struct round){0};
+    if (round->size == 0 && !session_is_subscribed(session)) *round = (struct round){0};
     if (!was_ready || round->is_open) session->tried |= session->link->node->bit;
     release_link(agent, session, false);
     if (!was_ready) return;
     agent->statistics.moves++;
     round->is_repeated = round->is_open;
-    if (!round->is_open) session->ledger = 0;
+    if (!round->is_open && !session_is_subscribed(session)) session->ledger = 0;
     session->has_missed_messages = true;
     invalidate_cache(agent, session);
-    if ((session->flags & AGENT_PINNED) != 0 && session->ledger == 0)
+    if ((session->flags & AGENT_PINNED) != 0 && (session->ledger == 0 || !round->is_open))
         session_close_client(agent, session);
 }
 
@@ -167,15 +169,15 @@ static void finish_move(struct agent *agent, struct session *session) {
 
 static void take_resumed(struct agent *agent, struct session *session,
                          const struct agent_frame *frame) {
-    bool was_pinned = (session->flags & AGENT_PINNED) != 0;
+    uint16_t kept_flags = session->flags & (AGENT_PINNED | AGENT_SUBSCRIBED);
     take_state(agent, session, frame);
-    if (was_pinned) session->flags |= AGENT_PINNED;
+    session->flags |= kept_flags;
     session->link_state = LINK_READY;
     if (session->client == NULL)
         link_end(agent, session);
     else if (session->round.is_open)
         link_send_round(agent, session);
-    else
+    else if (!session_is_subscribed(session))
         finish_move(agent, session);
 }
 
@@ -194,6 +196,7 @@ static void take_trailer(struct agent *agent, struct session *session,
     order_note_trailer(agent, session, frame->consumed < session->round.size);
     session->round = (struct round){0};
     session->unread_bytes = frame->replies.size > 0 ? channel_unsent(session->client) : 0;
+    if (frame->ledger != session->ledger) session->messages = frame->messages;
     session->ledger = frame->ledger;
     take_state(agent, session, frame);
     note_progress(session);
@@ -202,7 +205,8 @@ static void take_trailer(struct agent *agent, struct session *session,
     if (has_lost_messages) session_close_client(agent, session);
 }
 
-/* The node refuses the client's state, or does not know whether a repeated round has run. */
+/* The node refuses the client's state, or does not know whether a repeated round has run, or which
+ * messages a subscriber has missed. */
 static void take_rejection(struct agent *agent, struct session *session) {
     release_link(agent, session, false);
     if (session->client != NULL && session->round.is_open && session->ledger != 0)
@@ -223,6 +227,7 @@ static bool is_in_order(const struct session *session, const struct agent_frame 
 static void take_replies(struct agent *agent, struct session *session,
                          const struct agent_frame *frame) {
     channel_write(agent, session->client, frame->replies);
+    if (frame->messages > session->messages) session->messages = frame->messages;
     if ((frame->flags & AGENT_DONE) != 0) {
         take_trailer(agent, session, frame);
     } else if ((frame->flags & AGENT_BLOCKED) != 0 && session->round.is_open) {
@@ -237,13 +242,14 @@ static void take_replies(struct agent *agent, struct session *session,
 static void take_frame(struct agent *agent, struct session *session,
                        const struct agent_frame *frame) {
     bool is_resuming = session->link_state == LINK_RESUMING;
+    bool needs_ledger = session->round.is_repeated || session_is_subscribed(session);
     if ((frame->flags & AGENT_NOT_KEPT) != 0 || !is_in_order(session, frame)) {
         link_lose(agent, session);
         session->round.is_not_kept |= (frame->flags & AGENT_NOT_KEPT) != 0;
     } else if (session->link_state == LINK_ENDING) {
         if ((frame->flags & AGENT_DONE) != 0) session->ledger = 0;
     } else if (is_resuming ? (frame->flags & AGENT_CLOSE) != 0
-                           : (frame->flags & AGENT_NO_LEDGER) != 0 && session->round.is_repeated) {
+                           : (frame->flags & AGENT_NO_LEDGER) != 0 && needs_ledger) {
         take_rejection(agent, session);
     } else if (is_resuming) {
         take_resumed(agent, session, frame);

@@ -1,7 +1,7 @@
 /* nodes.c: probes each address with AGENT PING, and chooses the node for new links.
  *
- * The agent stays with one node while that works, because a move closes subscribers and aborts
- * WATCH. It takes the leader when it has to choose. */
+ * The agent stays with one node while that works, because a move aborts WATCH and empties
+ * caches. It takes the leader when it has to choose. */
 #include <stdio.h>
 
 #include "base/memory.h"

@@ -172,9 +172,15 @@ static bool has_commands(const struct session *session) {
             !(request_is_partial(&session->parser) && session->is_parsed));
 }
 
+/* A subscriber that has lost its link gets messages again when a round has resumed its ledger. */
+static bool awaits_messages(const struct session *session) {
+    return session_is_subscribed(session) && session->has_missed_messages;
+}
+
 /* An idle client gets a link with its next command. */
 static bool needs_link(const struct session *session) {
-    return session->client == NULL || has_commands(session) || (session->flags & AGENT_CACHES) != 0;
+    return session->client == NULL || has_commands(session) ||
+           (session->flags & (AGENT_CACHES | AGENT_SUBSCRIBED)) != 0;
 }
 
 /* As on a node, a client may send a long pipeline before it reads. Its requests then wait while
@@ -217,6 +223,9 @@ static void serve_client(struct agent *agent, struct session *session) {
         session->is_parsed = true;
     }
     if (session->client == NULL) return;
+    if (awaits_messages(session) && session->link_state == LINK_READY && !session->round.is_open &&
+        session->order.held_size == 0)
+        session_open_round(agent, session, 0);
     if (has_left(session)) {
         session_close_client(agent, session);
     } else if (input_size(session) - session->round.size >
@@ -295,7 +304,8 @@ static void try_other_node(struct agent *agent, struct session *session) {
 static uint32_t stall_limit_ms(const struct session *session) {
     if (session->client == NULL) return LEDGER_MS;
     bool may_run = session->ledger != 0 || session->link_state == LINK_READY;
-    return session->round.size > 0 && may_run ? UNKNOWN_MS : CLUSTERDOWN_MS;
+    return (session->round.size > 0 && may_run) || !has_commands(session) ? UNKNOWN_MS
+                                                                          : CLUSTERDOWN_MS;
 }
 
 /* A busy leader also delays the probes of its followers. */
@@ -306,7 +316,7 @@ static bool waits_for_script(const struct agent *agent, const struct session *se
 
 static void check_stall(struct agent *agent, struct session *session) {
     bool is_served = link_works(session) && session->link_state != LINK_GREETING;
-    if (session->client != NULL && !has_commands(session)) {
+    if (session->client != NULL && !has_commands(session) && !awaits_messages(session)) {
         session->stalled_ms = 0;
         return;
     }

@@ -43,7 +43,7 @@ uint64_t agent_moves(const struct session *session);
 /* The unsent output that does not count toward the client's limits, because it is no reply. */
 size_t agent_unsent_overhead(const struct session *session);
 /* For a driver that ends a link on purpose, and drops its output: the last bytes to send. Empty if
- * the driver has sent only a part of a frame. */
-struct bytes agent_last_frame(const struct session *session);
+ * the driver has sent only a part of a frame, so a subscriber also cannot be resumed. */
+struct bytes agent_dismiss(struct session *session);
 /* Whether SESSION_ENDS_NOW is such an ending. */
 bool agent_is_dismissed(const struct replica *replica, const struct session *session);

@@ -51,7 +51,8 @@ void frame_aside(struct replica *replica, struct session *session, struct buffer
 }
 
 void frame_output(struct replica *replica, struct session *session, uint16_t flags) {
-    struct agent_frame frame = {.flags = flags, .replies = unframed_output(session)};
+    struct agent_frame frame = {
+        .flags = flags, .messages = session->ledger.messages, .replies = unframed_output(session)};
     size_t added = wrap_replies(replica, session, &frame, &session->output);
     if ((flags & AGENT_DONE) != 0) {
         session->agent->overhead_bytes = added;
@@ -69,8 +70,9 @@ size_t agent_unsent_overhead(const struct session *session) {
     return unsent < link->overhead_bytes ? unsent : link->overhead_bytes;
 }
 
-struct bytes agent_last_frame(const struct session *session) {
+struct bytes agent_dismiss(struct session *session) {
     static const char frame[AGENT_HEADER_SIZE] = {AGENT_FRAME_MARK, 0, AGENT_CLOSE};
+    session->ledger.is_dismissed = true;
     return bytes_of(frame, session->output_bytes == session->framed_until ? sizeof(frame) : 0);
 }
 

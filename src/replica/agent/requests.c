@@ -21,9 +21,10 @@ static void fail_protocol(struct replica *replica, struct session *session, cons
 
 /* --- the command that begins a request -------------------------------------------------------- */
 
-enum { NUMBERS_MAX = 4 };
+enum { NUMBERS_MAX = 5 };
 
 static bool read_numbers(const struct request *request, uint64_t numbers[NUMBERS_MAX]) {
+    if (request->count > 2 + NUMBERS_MAX) return false;
     for (uint32_t i = 2; i < request->count; i++)
         if (!number_parse_u64(request->args[i], &numbers[i - 2])) return false;
     return true;
@@ -47,6 +48,7 @@ static bool take_request(struct replica *replica, struct session *session) {
         link->resumed_id = numbers[1];
         link->epoch = numbers[2];
         link->moves = numbers[3];
+        session->ledger.messages = numbers[4];
         return id == ID_AGENT_RESUME && begin_request(link, LINK_REPLAY, numbers[0]);
     }
     if (id == ID_AGENT_END && begin_request(link, LINK_END, 0)) {

@@ -37,12 +37,10 @@ static bool has_substitute(const struct command *command) {
            (command->only_substitutes != NULL || strcmp(command->name, "acl|load") == 0);
 }
 
-/* Subscriptions belong to a session, so they are made again on the next node. */
 static bool is_write(const struct replica *replica, const struct session *session,
                      const struct request *request) {
     const struct command *command = request->command;
     if (session->in_multi) return session_executes_transaction(session, command);
-    if ((command->flags & COMMAND_SUBSCRIBES) != 0) return false;
     return session_place_of(replica, session, request) == COMMAND_LOG || may_block(request) ||
            has_substitute(command);
 }
@@ -170,7 +168,8 @@ static void finish_resuming(struct replica *replica, struct session *session) {
     round->ends_client = result == LEDGER_DONE; /* Its offset is that of another round. */
     round->flags |= result == LEDGER_INCOMPLETE ? AGENT_NOT_KEPT : AGENT_NO_LEDGER;
     cut(round);
-    if (result == LEDGER_INCOMPLETE) session_end(session, SESSION_ENDS_AFTER_OUTPUT);
+    if (result == LEDGER_INCOMPLETE || session->ledger.is_dismissed)
+        session_end(session, SESSION_ENDS_AFTER_OUTPUT);
     if (result == LEDGER_PENDING) session_leave_node(replica, session);
 }
 

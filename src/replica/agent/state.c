@@ -70,6 +70,15 @@ void agent_note_login(struct session *session, const struct command *command, st
         WRITE(&writer, "auth", user, password);
 }
 
+/* Invalidations are not kept. A subscriber that has switched users has no ledger until it writes.
+ */
+static bool is_pinned(const struct session *session) {
+    if (session->tracking != 0 && session->tracking_target != 0) return true;
+    return session->subscriptions > 0 &&
+           (session->ledger.id == 0 ||
+            session_has_planned(session, TOPIC_CHANNEL, BYTES("__redis__:invalidate")));
+}
+
 static uint32_t flags_of(const struct session *session) {
     return (session->authenticated ? STATE_AUTHENTICATED : 0) |
            (session_watches(session) ? STATE_WATCHES : 0) |
@@ -77,9 +86,7 @@ static uint32_t flags_of(const struct session *session) {
            (session->reply_mode == SESSION_REPLY_OFF ? STATE_REPLY_OFF : 0) |
            (session->reply_mode == SESSION_REPLY_SKIP ? STATE_REPLY_SKIP : 0) |
            ((session->tracking & TRACKING_CHOSEN) != 0 ? STATE_CACHING : 0) |
-           (session->subscriptions > 0 || (session->tracking != 0 && session->tracking_target != 0)
-                ? STATE_PINNED
-                : 0);
+           (is_pinned(session) ? STATE_PINNED : 0);
 }
 
 static void write_tracking(struct writer *writer, const struct replica *replica,
@@ -203,6 +210,7 @@ void state_describe(struct replica *replica, struct session *session, struct age
     if (link->is_same_transaction) frame->flags |= AGENT_APPENDS;
     if (!session->authenticated) frame->flags |= AGENT_NEEDS_LOGIN;
     if (link->was_pinned || (flags_of(session) & STATE_PINNED) != 0) frame->flags |= AGENT_PINNED;
+    if (session->subscriptions > 0) frame->flags |= AGENT_SUBSCRIBED;
     if (session->tracking != 0 && session->protocol > 2) frame->flags |= AGENT_CACHES;
     note_sent(session);
     if (link->phase == LINK_REPLAY) link->sent_flags = link->request.state_flags;
@@ -223,20 +231,22 @@ bool state_end_replay(struct session *session) {
     return session->authenticated || (flags & STATE_AUTHENTICATED) == 0;
 }
 
-static bool may_change_connection(const struct command *command) {
-    return (command->flags & COMMAND_SUBSCRIBES) != 0 ||
+/* Subscriptions follow the ledger, but a transaction without a reply keeps no confirmations. */
+static bool may_change_connection(const struct command *command, bool is_silent) {
+    return (is_silent && (command->flags & COMMAND_SUBSCRIBES) != 0) ||
            (command->place == COMMAND_SESSION && command->id != ID_UNWATCH &&
             (!command->pipelines || strncmp(command->name, "client|", 7) == 0));
 }
 
 /* Without a guard, a SELECT has had its effect whatever became of the transaction. The effects of
  * other commands on the connection are not known here. */
-static void skip_exec(struct replica *replica, struct session *session,
-                      const struct request *exec) {
+static void skip_exec(struct replica *replica, struct session *session, const struct request *exec,
+                      bool is_silent) {
     bool is_lost = session->multi_selects && multi_is_guarded(session, exec);
     struct bytes rest = buffer_bytes(&session->multi);
     for (struct command_record record; command_record_take(&rest, &record);)
-        is_lost |= may_change_connection(command_by_id(replica->config.registry, record.id));
+        is_lost |=
+            may_change_connection(command_by_id(replica->config.registry, record.id), is_silent);
     session->agent->request.ends_client |= is_lost;
     if (session->multi_selects) session->db = session->multi_db;
     session_unwatch(replica, session);
@@ -246,7 +256,7 @@ static void skip_exec(struct replica *replica, struct session *session,
 void state_skip_command(struct replica *replica, struct session *session,
                         const struct request *request) {
     const struct command *command = request->command;
-    (void)reply_mode_take(session);
+    bool is_silent = reply_mode_take(session);
     (void)session_choose_tracking(session, command);
     if (command == NULL) {
         session->agent->request.ends_client = true; /* This node has renamed it. */
@@ -254,7 +264,7 @@ void state_skip_command(struct replica *replica, struct session *session,
         session->in_multi = true;
     } else if (command->id == ID_EXEC) {
         state_note_command(session, command);
-        skip_exec(replica, session, request);
+        skip_exec(replica, session, request, is_silent);
     } else if (session->in_multi) {
         struct request silent = *request;
         silent.silent = true;

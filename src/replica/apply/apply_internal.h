@@ -104,6 +104,8 @@ static inline struct bytes apply_records_after(const struct apply *apply,
 /* --- ledgers.c -------------------------------------------------------------------------------- */
 /* Before each entry, if there are ledgers: removes those that have expired, and old replies. */
 void apply_tend_ledgers(struct replica *replica);
+/* For a RECORD_CLIENT_GONE with another kind than GONE_MAY_RESUME. */
+void apply_end_subscriptions(struct apply *apply, const struct command_record *record);
 void apply_ledger_record(struct apply *apply, const struct command_record *record,
                          struct session *session);
 /* For a record with a position, when it is certain not to be deferred. Returns false if it must not

@@ -151,6 +151,7 @@ static void return_recalled(struct apply *apply, const struct command_record *re
 }
 
 void apply_client_gone(struct apply *apply, const struct command_record *record) {
+    if (UNLIKELY(record->db != GONE_MAY_RESUME)) apply_end_subscriptions(apply, record);
     storages_remove_client(apply->replica->storages, apply->header.origin, record->client);
     return_recalled(apply, record);
 }

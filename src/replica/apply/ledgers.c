@@ -5,6 +5,7 @@
 #include "src/replica/session/client_memory.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/keyspace/waiters.h"
+#include "storages/core/ledgers/kept_messages.h"
 #include "storages/core/ledgers/kept_replies.h"
 
 enum { EXPIRED_BY_ENTRY = 1024, SEARCHES_BY_ENTRY = 64 };
@@ -91,19 +92,65 @@ static void dismiss_holder(struct apply *apply, const struct command_record *rec
     if (holder != NULL && holder->ledger.id == ledger->id) session_leave_node(replica, holder);
 }
 
-static enum ledger_result open_ledger(struct apply *apply, const struct command_record *record,
-                                      struct session *session) {
-    struct storages *storages = apply->replica->storages;
-    struct ledgers *ledgers = storages_ledgers(storages);
-    if (ledgers->count >= LEDGERS_MAX && ledgers->detached_count > 0) make_room(storages);
-    if (ledgers->count >= LEDGERS_MAX) return LEDGER_FULL;
+/* NULL if there are too many. */
+static struct ledger *add_ledger(struct apply *apply, uint32_t user) {
+    struct ledgers *ledgers = storages_ledgers(apply->replica->storages);
+    if (ledgers->count >= LEDGERS_MAX && ledgers->detached_count > 0)
+        make_room(apply->replica->storages);
+    if (ledgers->count >= LEDGERS_MAX) return NULL;
     uint64_t id = apply_seed(apply) >> 2;
     while (id == 0 || ledgers_find(ledgers, id) != NULL)
         id++;
-    waiters_pass_ledger(storages_waiters(storages), ledgers_add(ledgers, id, record->user),
-                        sender_of(apply, record));
-    if (session != NULL) session->ledger.id = id;
+    return ledgers_add(ledgers, id, user);
+}
+
+/* A subscriber that has switched users keeps its subscriptions, and therefore its ledger. */
+static enum ledger_result open_ledger(struct apply *apply, const struct command_record *record,
+                                      struct session *session) {
+    struct storages *storages = apply->replica->storages;
+    struct ledger_holder sender = sender_of(apply, record);
+    struct ledger *ledger = ledgers_find_holder(storages_ledgers(storages), sender);
+    if (ledger != NULL && ledger_is_held(ledger) && ledger_has_subscriptions(ledger)) {
+        kept_replies_drop(ledger);
+        begin_round(apply->replica, ledger, ledger->round + 1);
+        ledger_change_user(ledger, record->user);
+    } else {
+        ledger = add_ledger(apply, record->user);
+        if (ledger == NULL) return LEDGER_FULL;
+        waiters_pass_ledger(storages_waiters(storages), ledger, sender);
+    }
+    if (session == NULL) return LEDGER_DONE;
+    session->ledger.id = ledger->id;
+    session->ledger.messages = ledger->messages;
     return LEDGER_DONE;
+}
+
+/* Writes `replies` and the messages that the agent lacks, in the order of the log. False if this
+ * node lacks one of them. */
+static bool send_kept(struct replica *replica, struct session *session, const struct ledger *ledger,
+                      struct bytes replies) {
+    uint64_t missed = ledger->messages - session->ledger.messages;
+    if (missed > 1 && INJECTED(replica->config.planted_agent, AGENT_PLANTED_SKIP_MISSED))
+        missed = 1;
+    struct buffer found = {0};
+    bool has_all = kept_messages_find(ledger, missed, &found);
+    size_t written = 0;
+    while (has_all && missed-- > 0) {
+        struct letter letter;
+        size_t after =
+            kept_message_read(((struct kept_message *)(void *)found.data)[missed], &letter);
+        if (after > replies.size) after = replies.size; /* A loan was recalled. */
+        if (ledger->messages - missed > ledger->kept.earlier_messages && after > written) {
+            replica_client_push(replica, session, bytes_slice(replies, written, after - written));
+            written = after;
+        }
+        session_deliver(replica, session, &letter);
+    }
+    buffer_clear(&found);
+    if (!has_all) return false;
+    replica_client_push(replica, session, bytes_slice(replies, written, SIZE_MAX));
+    session->ledger.messages = ledger->messages;
+    return true;
 }
 
 static enum ledger_result resume_ledger(struct apply *apply, const struct command_record *record,
@@ -118,13 +165,14 @@ static enum ledger_result resume_ledger(struct apply *apply, const struct comman
     if (session == NULL) return LEDGER_DONE;
     const struct command *blocked = blocked_command(replica, ledger);
     if (blocked == NULL && ledger->offset > 0 && ledger->kept.is_lost) return LEDGER_INCOMPLETE;
+    session->ledger.is_dismissed |= !session_adopt_topics(replica, session);
+    if (session->ledger.is_dismissed) return LEDGER_UNKNOWN;
+    struct bytes replies = blocked == NULL ? buffer_bytes(&ledger->kept.replies) : BYTES("");
+    if (!send_kept(replica, session, ledger, replies)) return LEDGER_INCOMPLETE;
 
     session->ledger.id = ledger->id;
     session->ledger.offset = ledger->offset;
-    if (blocked != NULL)
-        session_resume_parked(replica, session, blocked, ledger->is_silent);
-    else
-        replica_client_push(replica, session, buffer_bytes(&ledger->kept.replies));
+    if (blocked != NULL) session_resume_parked(replica, session, blocked, ledger->is_silent);
     return LEDGER_DONE;
 }
 
@@ -205,6 +253,14 @@ void apply_ledger_record(struct apply *apply, const struct command_record *recor
     storages_unit_end(replica->storages);
     apply_set_proposer(replica, apply->header.origin);
     apply_deliver(apply);
+}
+
+void apply_end_subscriptions(struct apply *apply, const struct command_record *record) {
+    struct ledger *ledger =
+        ledgers_find_holder(storages_ledgers(apply->replica->storages), sender_of(apply, record));
+    if (ledger == NULL || !ledger_has_subscriptions(ledger)) return;
+    ledger_end_subscriptions(ledger);
+    if (record->db == GONE_DISMISSED) ledger->epoch = UINT64_MAX;
 }
 
 /* --- a record of a round ---------------------------------------------------------------------- */

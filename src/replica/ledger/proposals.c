@@ -9,6 +9,7 @@ static void append(struct replica *replica, struct command_record fields,
     store_u64(numbers, request->id);
     store_u64(numbers + 8, request->epoch);
     store_u64(numbers + 16, request->round);
+    store_u64(numbers + 24, request->messages);
     const struct bytes args[] = {bytes_of(numbers, sizeof(numbers)), request->undo};
     fields.flags |= 2 | RECORD_SILENT;
     fields.count = COUNT_OF(args);
@@ -22,12 +23,14 @@ struct ledger_request ledger_request_of(const struct command_record *record) {
     return (struct ledger_request){.id = load_u64(args[0].data),
                                    .epoch = load_u64(args[0].data + 8),
                                    .round = load_u64(args[0].data + 16),
+                                   .messages = load_u64(args[0].data + 24),
                                    .undo = args[1]};
 }
 
 static void propose_hold(struct replica *replica, struct session *session, uint16_t id,
                          const struct ledger_request *request) {
-    session->ledger = (struct session_ledger){.user = session->user, .may_hold = true};
+    session->ledger = (struct session_ledger){
+        .messages = session->ledger.messages, .user = session->user, .may_hold = true};
     struct command_record fields = {.id = id, .client = session->id, .user = session->user};
     append(replica, fields, request, session);
 }
@@ -38,8 +41,9 @@ void ledger_propose_open(struct replica *replica, struct session *session) {
 
 void ledger_propose_resume(struct replica *replica, struct session *session, uint64_t id,
                            uint64_t epoch, uint64_t round) {
-    propose_hold(replica, session, RECORD_LEDGER_RESUME,
-                 &(struct ledger_request){.id = id, .epoch = epoch, .round = round});
+    struct ledger_request request = {
+        .id = id, .epoch = epoch, .round = round, .messages = session->ledger.messages};
+    propose_hold(replica, session, RECORD_LEDGER_RESUME, &request);
 }
 
 void ledger_propose_end_as(struct replica *replica, struct session *waiting, uint64_t client,

@@ -11,8 +11,9 @@
  * holder. */
 void ledger_propose_open(struct replica *replica, struct session *session);
 
-/* Makes the session the holder, which continues with `round`. The kept replies of that round become
- * its output. If the round's command is blocked, the session is blocked in its place. */
+/* Makes the session the holder, which continues with `round`. Its output becomes the kept replies
+ * of that round, and the messages after the first session->ledger.messages. If the round's command
+ * is blocked, the session is blocked in its place. */
 void ledger_propose_resume(struct replica *replica, struct session *session, uint64_t id,
                            uint64_t epoch, uint64_t round);
 
@@ -32,7 +33,7 @@ void ledger_propose_repeat(struct replica *replica, const struct ledger *ledger)
 
 /* The arguments of these records. */
 struct ledger_request {
-    uint64_t id, epoch, round;
+    uint64_t id, epoch, round, messages;
     struct bytes undo; /* kept_replies.h */
 };
 struct ledger_request ledger_request_of(const struct command_record *record);

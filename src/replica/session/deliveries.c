@@ -5,6 +5,7 @@
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
+#include "storages/core/ledgers/kept_messages.h"
 #include "storages/core/subscribers/emitter.h"
 
 /* The leader applies an entry first. An idle node would hear with the next heartbeat only that it
@@ -36,6 +37,34 @@ static void deliver(struct replica *replica, const struct letter *letter) {
     if (!is_sharded || !session->is_standalone ||
         !replica->callbacks->gateway->intercept(replica, session, letter))
         session_deliver(replica, session, letter);
+}
+
+/* A detached ledger has no session that a change of permissions would close. */
+static void keep_message(struct replica *replica, struct ledger *ledger,
+                         const struct letter *letter) {
+    bool by_pattern = letter->kind == LETTER_PATTERN_MESSAGE;
+    ledger->messages++;
+    if (replica_user_may_hear(replica, ledger->user->number,
+                              by_pattern ? letter->pattern : letter->channel, by_pattern))
+        kept_messages_add(ledger, letter, storages_outbox(replica->storages)->message_bytes,
+                          storages_now_ms(replica->storages));
+    else
+        ledger->kept.last_message = 0;
+}
+
+/* Returns the origin of the ledger's holder, or 0. */
+static uint64_t deliver_to_ledger(struct replica *replica, const struct letter *letter) {
+    struct ledger *ledger =
+        ledgers_find(storages_ledgers(replica->storages), letter->origin & ~ORIGIN_LEDGER);
+    if (ledger == NULL) return 0;
+    if (!letter->is_local) keep_message(replica, ledger, letter);
+    struct session *session = ledger->holder.origin == replica->proposer.origin
+                                  ? replica_find_session(replica, ledger->holder.client)
+                                  : NULL;
+    if (session == NULL) return ledger->holder.origin;
+    session->ledger.messages += !letter->is_local;
+    session_deliver(replica, session, letter);
+    return 0;
 }
 
 /* Of a client that has gone nobody knows any more whose script it was. */
@@ -87,9 +116,12 @@ void replica_deliver(struct replica *replica) {
             take_letter(replica, &letter);
         } else if (UNLIKELY(origin_is_remote(letter.origin))) {
             replica->callbacks->gateway->keep_letter(replica, letter.origin, &letter);
-        } else if (letter.origin != hurried) {
-            hurried = letter.origin;
-            hurry(replica, hurried);
+        } else {
+            uint64_t origin = UNLIKELY((letter.origin & ORIGIN_LEDGER) != 0)
+                                  ? deliver_to_ledger(replica, &letter)
+                                  : letter.origin;
+            if (origin != hurried) hurry(replica, origin);
+            hurried = origin;
         }
     }
 }

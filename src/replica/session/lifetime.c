@@ -94,8 +94,15 @@ static bool is_gone_record_owed(const struct session *session) {
     return session->subscribed_sealed || (wait != NULL && !wait->unsealed);
 }
 
+/* After a change of the user, the agent no longer knows the ledger. */
+static bool is_dismissed(const struct session *session) {
+    return session->ledger.may_hold && (session->ledger.is_dismissed || session->login.is_killed ||
+                                        session->ledger.user != session->user);
+}
+
 static void append_gone(struct batch *batch, const struct session *session) {
     struct command_record fields = {.id = RECORD_CLIENT_GONE,
+                                    .db = is_dismissed(session) ? GONE_DISMISSED : GONE_MAY_RESUME,
                                     .flags = is_gone_record_owed(session) ? RECORD_OWED : 0,
                                     .client = session->id};
     batch_append(batch, &fields, NULL, NULL);
@@ -155,6 +162,9 @@ void session_leave_node(struct replica *replica, struct session *session) {
 
 void session_end_subscriber(struct replica *replica, struct session *session) {
     if (!session->subscribed_ever || session->ending != SESSION_STAYS) return;
-    session_end(session, SESSION_ENDS_AFTER_OUTPUT);
+    /* An agent resumes the subscriptions, unless no node has the disk space to log that. */
+    bool moves = session->agent != NULL &&
+                 (replica_obstacle(replica) != OBSTACLE_NO_ROOM || replica_is_full_alone(replica));
+    session_end(session, moves ? SESSION_ENDS_NOW : SESSION_ENDS_AFTER_OUTPUT);
     session_mark_dirty(replica, session);
 }

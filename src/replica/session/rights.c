@@ -223,6 +223,13 @@ static const struct user *user_of(struct replica *replica, const struct session 
                : NULL;
 }
 
+bool replica_user_may_hear(struct replica *replica, uint32_t number, struct bytes name,
+                           bool is_pattern) {
+    if (!users_may_bind(storages_users(replica->storages), number)) return true;
+    const struct user *user = storages_user(replica->storages, replica->config.registry, number);
+    return user != NULL && user_may_hear(user, name, is_pattern);
+}
+
 static void bind(struct replica *replica, struct session *session) {
     const struct user *user = user_of(replica, session);
     session->is_bound = session->awaits_user || (user != NULL && !user_is_free(user));

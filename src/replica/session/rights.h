@@ -30,3 +30,6 @@ bool replica_refuses(struct replica *replica, uint32_t user, struct session *ses
 void replica_note_users(struct replica *replica);
 /* The same for a single change. It visits the sessions only if the change can affect one. */
 void replica_note_user_change(struct replica *replica, enum user_change change);
+/* Whether this user may now subscribe to the channel or the pattern. */
+bool replica_user_may_hear(struct replica *replica, uint32_t number, struct bytes name,
+                           bool is_pattern);

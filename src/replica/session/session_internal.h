@@ -573,6 +573,10 @@ static inline bool command_is_sharded_subscription(const struct command *command
            emitter_subscribing(command).kind == TOPIC_SHARDED;
 }
 
+/* Whether it has subscriptions in the applied state. */
+bool session_is_subscriber(struct replica *replica, const struct session *session);
+/* Plans the subscriptions of the ledger that it has resumed. False if its user may not have all. */
+bool session_adopt_topics(struct replica *replica, struct session *session);
 /* `index` is below session_subscriptions(). The name is lent until the plans change. */
 struct bytes session_planned_topic(const struct session *session, enum topic_kind kind,
                                    uint32_t index);

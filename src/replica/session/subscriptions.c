@@ -4,9 +4,11 @@
 
 #include "base/memory.h"
 #include "base/table.h"
+#include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/slot_checks.h"
 #include "storages/core/acl/users.h"
+#include "storages/core/ledgers/ledgers.h"
 #include "storages/core/subscribers/emitter.h"
 
 /* --- ahead of the log ---------------------------------------------------------------------------
@@ -117,6 +119,33 @@ void session_plan_topics(struct replica *replica, struct session *session,
     session->subscriptions = 0;
     for (int kind = 0; kind < TOPIC_KINDS; kind++)
         session->subscriptions += session_subscriptions(session, kind);
+}
+
+static struct ledger_holder subscriber_of(struct replica *replica, const struct session *session) {
+    return ledgers_subscriber_of(storages_ledgers(replica->storages),
+                                 (struct ledger_holder){replica->proposer.origin, session->id});
+}
+
+bool session_is_subscriber(struct replica *replica, const struct session *session) {
+    struct ledger_holder id = subscriber_of(replica, session);
+    return emitter_has_subscriber(storages_emitter(replica->storages), id.origin, id.client);
+}
+
+bool session_adopt_topics(struct replica *replica, struct session *session) {
+    const struct emitter *emitter = storages_emitter(replica->storages);
+    struct ledger_holder id = subscriber_of(replica, session);
+    struct bytes name;
+    for (int kind = 0; kind < TOPIC_KINDS; kind++) {
+        for (uint32_t i = 0; emitter_subscription_at(emitter, id.origin, id.client, kind, i, &name);
+             i++) {
+            if (!replica_user_may_hear(replica, session->user, name, kind == TOPIC_PATTERN))
+                return false;
+            plan_open(replica, session, &session->topics_planned[kind], name)->applied_at = 0;
+            session->subscriptions++;
+            session->subscribed_ever = true;
+        }
+    }
+    return true;
 }
 
 void session_unplan_sharded(struct session *session, struct bytes channel) {

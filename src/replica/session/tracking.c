@@ -86,8 +86,7 @@ static void invalidate_in_turn(struct replica *replica, struct session *session,
     if (target->protocol > 2) {
         reply_push(&reply, 2);
         reply_bulk_text(&reply, "invalidate");
-    } else if (is_redirected && emitter_has_subscriber(storages_emitter(replica->storages),
-                                                       replica->proposer.origin, target->id)) {
+    } else if (is_redirected && session_is_subscriber(replica, target)) {
         reply_array(&reply, 3);
         reply_bulk_text(&reply, "message");
         reply_bulk_text(&reply, "__redis__:invalidate");

@@ -123,7 +123,14 @@ static const uint32_t RECORD_OF_NOBODY = UINT32_MAX;
 enum { ROUND_POSITION_SIZE = 21 };
 
 /* The first argument of a ledger's record. */
-enum { LEDGER_NUMBERS_SIZE = 3 * 8 };
+enum { LEDGER_NUMBERS_SIZE = 4 * 8 };
+
+/* The `db` of RECORD_CLIENT_GONE, which matters only if the client's ledger has subscriptions. */
+enum gone_kind {
+    GONE_MAY_RESUME, /* they stay */
+    GONE_RESET,      /* they end */
+    GONE_DISMISSED,  /* they end, and the ledger cannot be resumed */
+};
 
 struct command_record {
     uint16_t id;

@@ -95,6 +95,7 @@ enum agent_planted {
     AGENT_PLANTED_RETURN_AFTER_RESUME = 1 << 2, /* a former holder puts a pop back */
     AGENT_PLANTED_RECREATE_LEDGER = 1 << 3,     /* RESUME opens an unknown ledger */
     AGENT_PLANTED_WRITE_AFTER_READ = 1 << 4,    /* an unlogged read does not end the round */
+    AGENT_PLANTED_SKIP_MISSED = 1 << 5,         /* RESUME sends only the last missed message */
 };
 
 /* One command that was carried out for a client of this node. Lent for the call. */

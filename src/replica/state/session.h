@@ -149,16 +149,18 @@ enum ledger_result {
     LEDGER_PENDING,    /* the record is not applied yet, or has failed */
     LEDGER_FULL,       /* there are LEDGERS_MAX, and all have a holder */
     LEDGER_UNKNOWN,    /* the user has no such ledger, or the epoch or the round is too low */
-    LEDGER_INCOMPLETE, /* this node lacks the round's replies, or the undo of its pop */
+    LEDGER_INCOMPLETE, /* this node lacks the round's replies, a message, or the undo of a pop */
 };
 
 /* An agent's connection: ledger/proposals.h. */
 struct session_ledger {
-    uint64_t id; /* of the ledger that it holds; 0: none */
+    uint64_t id;       /* of the ledger that it holds; 0: none */
+    uint64_t messages; /* of that ledger, which the agent has or which are in the output */
     uint32_t user;
-    uint32_t offset; /* the bytes of the resumed round that had run */
-    uint8_t result;  /* enum ledger_result, of its last record */
-    bool may_hold;   /* it has proposed to hold one, so the log has to learn of its end */
+    uint32_t offset;   /* the bytes of the resumed round that had run */
+    uint8_t result;    /* enum ledger_result, of its last record */
+    bool may_hold;     /* it has proposed to hold one, so the log has to learn of its end */
+    bool is_dismissed; /* its client must not go on at another node */
 };
 
 /* "Written by" names the owners of the fields after it, which tests/purity/owners.py enforces. */
@@ -283,7 +285,7 @@ struct session {
     /* Written by: session/, consensus/forward.c */
     bool subscribed_sealed; /* it may subscribe or hold a ledger in the log, which needs its end */
 
-    /* Written by: ledger/, agent/rounds.c, apply/ledgers.c, session/lifetime.c, clients.c */
+    /* Written by: ledger/, agent/, apply/ledgers.c, session/, clients.c */
     struct session_ledger ledger;
 
     /* Written by: state/task.c, shards/catalog_wait.c, clients.c */

@@ -173,7 +173,7 @@ static void write_ahead(struct client *client, struct bytes data) {
 }
 
 void client_dismiss(struct client *client) {
-    if (client->session->agent != NULL) write_ahead(client, agent_last_frame(client->session));
+    if (client->session->agent != NULL) write_ahead(client, agent_dismiss(client->session));
     client_close_later(client);
 }
 

@@ -90,7 +90,9 @@ bool keyspace_item_is_live(struct command_call *call, const struct item *item) {
 
 static void signal_miss(struct command_call *call, struct bytes key) {
     uint64_t before = call->storages->outbox.count;
+    call->storages->outbox.writes_local = true;
     keyspace_signal(call->storages, call->db, key, "keymiss");
+    call->storages->outbox.writes_local = false;
     call->letters += (uint32_t)(call->storages->outbox.count - before);
 }
 

@@ -144,7 +144,8 @@ struct storages *storages_create_with(const struct storages_catalog *catalog, ui
     storages->waiters = waiters_create(storages);
     storages->followers = waiters_create(storages);
     storages->loans = loans_create(storages->hash_seed);
-    storages->ledgers = (struct ledgers){.hash_seed = hash_seed, .watch = &storages->meter.watch};
+    storages->ledgers = (struct ledgers){
+        .hash_seed = hash_seed, .emitter = storages->emitter, .watch = &storages->meter.watch};
     return storages;
 }
 

@@ -49,6 +49,12 @@ uint64_t emitter_publish(struct storages *storages, struct bytes channel, struct
     return count;
 }
 
+struct subscriber_id emitter_caller(const struct command_call *call) {
+    struct ledger_holder id = ledgers_subscriber_of(
+        &call->storages->ledgers, (struct ledger_holder){call->origin, call->client});
+    return (struct subscriber_id){id.origin, id.client};
+}
+
 static bool is_only_for(const struct topic *topic, uint64_t origin) {
     for (uint32_t i = 0; topic != NULL && i < table_size(topic->subscribers); i++) {
         const struct subscriber *subscriber = table_at(topic->subscribers, i);

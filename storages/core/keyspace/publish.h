@@ -3,6 +3,8 @@
 
 #include "storages/core/subscribers/emitter.h"
 
+struct subscriber_id;
+
 /* Writes to all who listen to the channel, or to a pattern that it fits, in Redis's order. Returns
  * how many that are. */
 uint64_t emitter_publish(struct storages *storages, struct bytes channel, struct bytes text);
@@ -10,6 +12,9 @@ uint64_t emitter_publish(struct storages *storages, struct bytes channel, struct
 /* Writes to those who listen to this very name; returns how many. */
 uint64_t emitter_publish_to(struct storages *storages, enum topic_kind kind, struct bytes channel,
                             struct bytes text);
+
+/* The client of a call, as the emitter knows it. */
+struct subscriber_id emitter_caller(const struct command_call *call);
 
 /* Predicts whether emitter_publish() would write only to the subscribers of this origin. */
 bool emitter_reaches_only(const struct storages *storages, struct bytes channel, uint64_t origin);

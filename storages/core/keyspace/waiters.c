@@ -1072,6 +1072,7 @@ void waiters_abandon_round(struct waiters *waiters, const struct ledger *ledger)
 
 void waiters_remove_ledger(struct waiters *waiters, struct ledger *ledger) {
     waiters_abandon_round(waiters, ledger);
+    ledger_end_subscriptions(ledger);
     ledger_remove(ledger);
 }
 

@@ -5,6 +5,8 @@
 
 /* A buffer of this size stays allocated for the next round. */
 enum { REUSED_BYTES = 256 };
+/* No round acknowledges a message, so its age alone limits the memory of a busy channel. */
+enum { MESSAGE_EXPIRY_MS = 30 * 1000 };
 
 static struct ledger *ledger_at(struct ring *ring) {
     return (struct ledger *)(void *)((char *)ring - offsetof(struct ledger, kept.ring));
@@ -29,6 +31,7 @@ void kept_replies_reset(struct ledger *ledger) {
     struct kept_replies *kept = &ledger->kept;
     ledger->changes++;
     ledger->has_popped = kept->is_lost = false;
+    kept->earlier_messages = ledger->messages;
     kept->replies.size = 0;
     if (LIKELY(kept->counted_bytes <= REUSED_BYTES && kept->undo.capacity == 0)) return;
     buffer_clear(&kept->replies);
@@ -58,11 +61,17 @@ static const struct ledger_user *largest_user(const struct ledgers *ledgers) {
     return largest;
 }
 
-/* Drops the oldest replies of the largest user, enough to pay for the search. False if it has none
- * but those that are being written. */
+/* Drops the oldest messages and then replies of the largest user, enough to pay for the search.
+ * False if it has none but those that are being written. */
 static bool drop_some(struct ledgers *ledgers) {
     const struct ledger_user *user = largest_user(ledgers);
     size_t before = user->kept_bytes, wanted = ledgers->kept_bytes_max / 32;
+    for (struct ring *at = ledgers->blocks.next, *next;
+         user->block != NULL && before - user->kept_bytes <= wanted; at = next) {
+        struct message_block *block = (struct message_block *)at;
+        next = at->next;
+        if (block->user == user) ledgers_drop_block(ledgers, block);
+    }
     for (struct ring *at = ledgers->kept.next, *next;
          at != NULL && at != &ledgers->kept && before - user->kept_bytes <= wanted; at = next) {
         next = at->next;
@@ -71,17 +80,24 @@ static bool drop_some(struct ledgers *ledgers) {
     return user->kept_bytes < before;
 }
 
-/* The ledger must be in no ring. The new bytes count already, so that a user cannot displace the
- * replies of a smaller one. */
-static bool reserve(struct ledger *ledger, size_t more) {
+/* The new bytes count already, so that a user cannot displace the replies of a smaller one. */
+bool kept_replies_make_room(struct ledger *ledger, size_t more) {
     struct ledgers *ledgers = ledger->ledgers;
-    struct buffer *replies = &ledger->kept.replies;
-    if (LIKELY(replies->capacity - replies->size >= more)) return true;
-    bool fits = replies->size + more <= kept_replies_round_max(ledger);
+    bool fits = true;
     ledger->user->kept_bytes += more;
     while (fits && ledgers->kept_bytes + more > ledgers->kept_bytes_max)
         fits = drop_some(ledgers);
     ledger->user->kept_bytes -= more;
+    return fits;
+}
+
+/* The ledger must be in no ring. */
+static bool reserve(struct ledger *ledger, size_t more) {
+    struct ledgers *ledgers = ledger->ledgers;
+    struct buffer *replies = &ledger->kept.replies;
+    if (LIKELY(replies->capacity - replies->size >= more)) return true;
+    bool fits = replies->size + more <= kept_replies_round_max(ledger) &&
+                kept_replies_make_room(ledger, more);
     if (fits)
         growth_watch_reserve(ledgers->watch, replies, more);
     else
@@ -91,18 +107,34 @@ static bool reserve(struct ledger *ledger, size_t more) {
 }
 
 /* Rounded up, so that an idle cluster needs few ticks. */
-int64_t kept_replies_deadline_ms(const struct ledgers *ledgers) {
+static int64_t deadline_after(int64_t since_ms, int64_t age_ms) {
     enum { STEP_MS = 10 * 1000 };
-    if (ledgers->kept.next == NULL) return INT64_MAX;
-    int64_t since_ms = ledger_at(ledgers->kept.next)->kept.since_ms, deadline_ms;
-    bool overflows = __builtin_add_overflow(since_ms - since_ms % STEP_MS,
-                                            LEDGER_EXPIRY_MS + STEP_MS, &deadline_ms);
+    int64_t deadline_ms;
+    bool overflows =
+        __builtin_add_overflow(since_ms - since_ms % STEP_MS, age_ms + STEP_MS, &deadline_ms);
     return overflows ? INT64_MAX : deadline_ms;
 }
 
+static int64_t replies_deadline_ms(const struct ledgers *ledgers) {
+    if (ledgers->kept.next == NULL) return INT64_MAX;
+    return deadline_after(ledger_at(ledgers->kept.next)->kept.since_ms, LEDGER_EXPIRY_MS);
+}
+
+static int64_t messages_deadline_ms(const struct ledgers *ledgers) {
+    const struct message_block *oldest = (const struct message_block *)ledgers->blocks.next;
+    return oldest == NULL ? INT64_MAX : deadline_after(oldest->since_ms, MESSAGE_EXPIRY_MS);
+}
+
+int64_t kept_replies_deadline_ms(const struct ledgers *ledgers) {
+    int64_t replies_ms = replies_deadline_ms(ledgers), messages_ms = messages_deadline_ms(ledgers);
+    return replies_ms < messages_ms ? replies_ms : messages_ms;
+}
+
 void kept_replies_expire(struct ledgers *ledgers, int64_t now_ms) {
-    while (ledgers->kept.next != NULL && kept_replies_deadline_ms(ledgers) <= now_ms)
+    while (ledgers->kept.next != NULL && replies_deadline_ms(ledgers) <= now_ms)
         kept_replies_drop(ledger_at(ledgers->kept.next));
+    while (ledgers->blocks.next != NULL && messages_deadline_ms(ledgers) <= now_ms)
+        ledgers_drop_block(ledgers, (struct message_block *)ledgers->blocks.next);
 }
 
 void kept_replies_limit(struct ledgers *ledgers, size_t bytes_max) {
@@ -174,8 +206,12 @@ void kept_replies_take_over(struct ledgers *ledgers, struct ledgers *old) {
     while (old->kept.next != NULL) {
         struct ledger *from = ledger_at(old->kept.next), *to = ledgers_find(ledgers, from->id);
         if (to != NULL && to->changes == from->changes && !from->kept.is_lost) {
+            /* Without the replies, the new state could not place its messages among them. */
+            uint64_t last_message = to->kept.is_lost ? 0 : to->kept.last_message;
             kept_replies_drop(to);
             to->kept = (struct kept_replies){.replies = from->kept.replies,
+                                             .earlier_messages = from->kept.earlier_messages,
+                                             .last_message = last_message,
                                              .undo = from->kept.undo,
                                              .since_ms = from->kept.since_ms};
             from->kept.replies = from->kept.undo = (struct buffer){0};

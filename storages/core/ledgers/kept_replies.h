@@ -28,9 +28,11 @@ void kept_replies_end(struct ledger *ledger, const struct reply *reply, int64_t 
 /* The round has popped. Takes over `undo`, which is empty if it was too large. */
 void kept_replies_note_pop(struct ledger *ledger, struct buffer *undo);
 
+/* Drops replies and messages until so many more bytes of the ledger's user fit the limit. */
+bool kept_replies_make_room(struct ledger *ledger, size_t more) MUST_USE;
 /* Sets the limit, and drops the excess. */
 void kept_replies_limit(struct ledgers *ledgers, size_t bytes_max);
-/* Drops the replies that no agent waits for any more. */
+/* Drops the replies and messages that no agent waits for any more. */
 void kept_replies_expire(struct ledgers *ledgers, int64_t now_ms);
 /* The time at which the oldest ones are dropped; INT64_MAX: there are none. */
 int64_t kept_replies_deadline_ms(const struct ledgers *ledgers);

@@ -46,6 +46,9 @@ void ledgers_check(const struct ledgers *ledgers) {
         detached += !ledger_is_held(ledger);
         kept_bytes += ledger->kept.replies.capacity + ledger->kept.undo.capacity;
     }
+    for (const struct ring *at = ledgers->blocks.next; at != NULL && at != &ledgers->blocks;
+         at = at->next)
+        kept_bytes += ((const struct message_block *)at)->bytes.capacity;
     CHECK(count == ledgers->count && detached == ledgers->detached_count);
     CHECK(kept_bytes == ledgers->kept_bytes);
 }
@@ -59,6 +62,36 @@ struct ledger *ledgers_find_holder(const struct ledgers *ledgers, struct ledger_
     return table_get(ledgers->by_holder, bytes_of(&holder, sizeof(holder)));
 }
 
+/* Clients see the second number. It hides the id, and fits a double. */
+struct ledger_holder ledger_subscriber(const struct ledger *ledger) {
+    return (struct ledger_holder){ORIGIN_LEDGER | ledger->id, hash_bytes(id_of(ledger), 0) >> 11};
+}
+
+struct ledger_holder ledgers_subscriber_of(const struct ledgers *ledgers,
+                                           struct ledger_holder client) {
+    const struct ledger *ledger = ledgers_find_holder(ledgers, client);
+    return ledger == NULL ? client : ledger_subscriber(ledger);
+}
+
+bool ledger_has_subscriptions(const struct ledger *ledger) {
+    struct ledger_holder id = ledger_subscriber(ledger);
+    return emitter_has_subscriber(ledger->ledgers->emitter, id.origin, id.client);
+}
+
+void ledger_end_subscriptions(struct ledger *ledger) {
+    struct ledger_holder id = ledger_subscriber(ledger);
+    emitter_remove_client(ledger->ledgers->emitter, id.origin, id.client);
+}
+
+void ledgers_drop_block(struct ledgers *ledgers, struct message_block *block) {
+    ledgers->kept_bytes -= block->bytes.capacity;
+    block->user->kept_bytes -= block->bytes.capacity;
+    if (block->user->block == block) block->user->block = NULL;
+    ring_leave(&block->ring);
+    buffer_clear(&block->bytes);
+    memory_release(block);
+}
+
 static struct ledger_user *open_user(struct ledgers *ledgers, uint32_t number) {
     struct ledger_user *user = table_get(ledgers->users, bytes_of(&number, sizeof(number)));
     if (user != NULL) return user;
@@ -66,6 +99,24 @@ static struct ledger_user *open_user(struct ledgers *ledgers, uint32_t number) {
     user->number = number;
     (void)table_add(ledgers->users, user);
     return user;
+}
+
+static void leave_user(struct ledgers *ledgers, struct ledger_user *user) {
+    if (--user->count > 0) return;
+    for (struct ring *at = ledgers->blocks.next, *next; user->kept_bytes > 0; at = next) {
+        struct message_block *block = (struct message_block *)at;
+        next = at->next;
+        if (block->user == user) ledgers_drop_block(ledgers, block);
+    }
+    memory_release(table_remove(ledgers->users, table_find(ledgers->users, number_of(user))));
+}
+
+void ledger_change_user(struct ledger *ledger, uint32_t user) {
+    struct ledger_user *former = ledger->user;
+    ledger->user = open_user(ledger->ledgers, user);
+    ledger->user->count++;
+    ledger->kept.last_message = 0;
+    leave_user(ledger->ledgers, former);
 }
 
 struct ledger *ledgers_add(struct ledgers *ledgers, uint64_t id, uint32_t user) {
@@ -111,8 +162,7 @@ void ledger_remove(struct ledger *ledger) {
     user->kept_bytes -= ledger->kept.counted_bytes;
     buffer_clear(&ledger->kept.replies);
     buffer_clear(&ledger->kept.undo);
-    if (--user->count == 0)
-        memory_release(table_remove(ledgers->users, table_find(ledgers->users, number_of(user))));
+    leave_user(ledgers, user);
     memory_release(table_remove(ledgers->by_id, table_find(ledgers->by_id, id_of(ledger))));
     ledgers->count--;
 }
@@ -129,6 +179,8 @@ void ledger_hold(struct ledger *ledger, struct ledger_holder holder, int64_t now
 
 void ledger_detach(struct ledger *ledger, int64_t now_ms) {
     if (!ledger_is_held(ledger)) return;
+    struct ledger_holder id = ledger_subscriber(ledger);
+    ledger->topic_bytes = emitter_logical_size(ledger->ledgers->emitter, id.origin, id.client);
     bool fits = now_ms <= INT64_MAX - LEDGER_EXPIRY_MS;
     set_expiry(ledger, fits ? now_ms + LEDGER_EXPIRY_MS : INT64_MAX);
 }
@@ -168,6 +220,8 @@ static void save_ledger(const struct ledger *ledger, struct buffer *out) {
     buffer_append_u64(out, ledger->epoch);
     buffer_append_u64(out, ledger->round);
     buffer_append_u64(out, ledger->changes);
+    buffer_append_u64(out, ledger->messages);
+    buffer_append_u64(out, ledger->topic_bytes);
     buffer_append_u32(out, ledger->offset);
     buffer_append_u32(out, ledger->blocking_bytes);
     wire_put_u8(out, (ledger->is_single ? SAVED_SINGLE : 0) |
@@ -208,6 +262,8 @@ static bool load_ledger(struct ledgers *ledgers, struct wire *wire) {
     ledger->epoch = wire_u64(wire);
     ledger->round = wire_u64(wire);
     ledger->changes = wire_u64(wire);
+    ledger->messages = wire_u64(wire);
+    ledger->topic_bytes = wire_u64(wire);
     ledger->offset = wire_u32(wire);
     ledger->blocking_bytes = wire_u32(wire);
     set_holder(ledger, holder);

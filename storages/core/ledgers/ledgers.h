@@ -1,5 +1,5 @@
 /* ledgers.h: how far the connections of `hamok agent` have run (docs/internals/agent.md).
- * Replicated state, apart from the fields that belong to kept_replies.h.
+ * Replicated state, apart from the fields that belong to kept_replies.h and kept_messages.h.
  *
  * This file knows no blocked clients; keyspace/waiters.c connects the two.
  *
@@ -9,8 +9,27 @@
 #include "resp/reply.h"
 #include "storages/core/structures/growth_watch.h"
 #include "storages/core/structures/ring.h"
+#include "storages/core/subscribers/emitter.h"
 
 enum { LEDGERS_MAX = 100 * 1000, LEDGER_EXPIRY_MS = 120 * 1000 };
+
+/* In the emitter, a ledger's subscriptions have this bit and its id as their origin. So they belong
+ * to no node, and outlast every holder. */
+static const uint64_t ORIGIN_LEDGER = UINT64_C(1) << 63;
+
+/* Recent messages to one user's ledgers: kept_messages.c. */
+struct message_block {
+    struct ring ring; /* first: it is cast to this struct */
+    struct ledger_user *user;
+    uint64_t serial;
+    int64_t since_ms;
+    struct buffer bytes;
+    struct {
+        uint64_t unit;
+        const char *text; /* only compared */
+        uint32_t offset;
+    } last; /* its last body */
+};
 
 /* The totals of one user's ledgers. At a limit, the user with the most gives way. */
 struct ledger_user {
@@ -18,6 +37,7 @@ struct ledger_user {
     uint32_t count;
     uint64_t detached_bytes; /* ledger_bytes() */
     size_t kept_bytes;
+    struct message_block *block; /* its newest one, or NULL */
 };
 
 struct ledger_holder {
@@ -33,7 +53,9 @@ struct kept_replies {
     size_t mark;              /* where the current reply begins, if it is written elsewhere */
     size_t counted_bytes;
     int64_t since_ms;
-    bool is_lost; /* `replies` is empty instead of complete */
+    bool is_lost;              /* `replies` is empty instead of complete */
+    uint64_t earlier_messages; /* the ledger's number of messages when `replies` began */
+    uint64_t last_message;     /* its place in a block; 0: it is not kept */
 };
 
 struct ledger {
@@ -44,7 +66,9 @@ struct ledger {
     struct ledger_holder holder; /* the last one if it is detached; origin 0: none */
     int64_t expires_ms;          /* 0 while it has a holder */
     uint64_t round;
-    uint64_t changes; /* of the round's replies: equal counts mean equal replies */
+    uint64_t changes;     /* of the round's replies: equal counts mean equal replies */
+    uint64_t messages;    /* that its subscriptions have received */
+    uint64_t topic_bytes; /* that its subscriptions took when it was last detached */
     uint32_t offset;
     uint32_t blocking_bytes; /* that its last record takes if it blocks; fixed while detached */
     bool is_single;          /* one record has run in the round */
@@ -56,6 +80,7 @@ struct ledger {
 struct ledgers {
     struct table *by_id, *by_holder, *users; /* NULL until the first ledger */
     uint64_t hash_seed;
+    struct emitter *emitter; /* lent */
     uint32_t count, detached_count;
     uint64_t detached_bytes;
     struct ring held, detached; /* each in the order in which they became so */
@@ -64,6 +89,8 @@ struct ledgers {
     struct ring kept;
     size_t kept_bytes, kept_bytes_max;
     struct growth_watch *watch;
+    struct ring blocks; /* by age */
+    uint64_t last_block;
 };
 
 void ledgers_clear(struct ledgers *ledgers);
@@ -80,8 +107,17 @@ static inline bool ledger_is_held(const struct ledger *ledger) {
 
 /* An estimate that is equal on all nodes. */
 static inline uint64_t ledger_bytes(const struct ledger *ledger) {
-    return 256 + (uint64_t)ledger->blocking_bytes;
+    return 256 + (uint64_t)ledger->blocking_bytes + ledger->topic_bytes;
 }
+
+/* The origin and the client that its subscriptions have in the emitter. */
+struct ledger_holder ledger_subscriber(const struct ledger *ledger);
+/* The same for any client, which has its own unless it is a ledger's last holder. */
+struct ledger_holder ledgers_subscriber_of(const struct ledgers *ledgers,
+                                           struct ledger_holder client);
+bool ledger_has_subscriptions(const struct ledger *ledger);
+void ledger_end_subscriptions(struct ledger *ledger);
+void ledgers_drop_block(struct ledgers *ledgers, struct message_block *block);
 
 /* The first of `held` or `detached`, or NULL. */
 static inline struct ledger *ledgers_first(const struct ring *ring) {
@@ -91,6 +127,8 @@ static inline struct ledger *ledgers_first(const struct ring *ring) {
 /* The id must be new. The ledger has no holder yet, so ledger_hold() has to follow. */
 struct ledger *ledgers_add(struct ledgers *ledgers, uint64_t id, uint32_t user);
 void ledger_remove(struct ledger *ledger);
+/* Requires a held ledger without kept replies. The former user's messages stay with that user. */
+void ledger_change_user(struct ledger *ledger, uint32_t user);
 /* Another ledger of this holder is detached, and forgets its holder. */
 void ledger_hold(struct ledger *ledger, struct ledger_holder holder, int64_t now_ms);
 /* It expires unless it gets a holder again. No effect on a detached one. */

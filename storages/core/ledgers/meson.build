@@ -1,1 +1,1 @@
-storages_sources += files('kept_replies.c', 'ledgers.c')
+storages_sources += files('kept_messages.c', 'kept_replies.c', 'ledgers.c')

@@ -197,6 +197,31 @@ bool emitter_has_subscription(const struct emitter *emitter, uint64_t origin, ui
     return subscriber != NULL && table_get(subscriber->topics[kind], name) != NULL;
 }
 
+bool emitter_subscription_at(const struct emitter *emitter, uint64_t origin, uint64_t client,
+                             enum topic_kind kind, uint32_t index, struct bytes *name) {
+    const struct subscriber *subscriber =
+        subscriber_find(emitter, (struct subscriber_id){origin, client});
+    if (index >= subscriber_count(subscriber, kind)) return false;
+    *name = topic_key(table_at(subscriber->topics[kind], index));
+    return true;
+}
+
+uint64_t emitter_logical_size(const struct emitter *emitter, uint64_t origin, uint64_t client) {
+    enum { SUBSCRIPTION_BYTES = 128 };
+    const struct subscriber *subscriber =
+        subscriber_find(emitter, (struct subscriber_id){origin, client});
+    uint64_t bytes = 0;
+    for (int kind = 0; kind < TOPIC_KINDS; kind++) {
+        for (uint32_t i = 0; i < subscriber_count(subscriber, kind); i++) {
+            const struct topic *topic = table_at(subscriber->topics[kind], i);
+            bytes += SUBSCRIPTION_BYTES + (uint64_t)topic->size;
+            if (kind == TOPIC_CHANNEL)
+                bytes += metadata_logical_size(metadata_get(subscriber, topic));
+        }
+    }
+    return bytes;
+}
+
 bool emitter_may_deliver(const struct emitter *emitter, struct bytes channel) {
     return table_size(emitter->topics[TOPIC_PATTERN]) > 0 ||
            table_get(emitter->topics[TOPIC_CHANNEL], channel) != NULL;

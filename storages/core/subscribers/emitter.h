@@ -28,6 +28,11 @@ void emitter_remove_slots(struct emitter *emitter, struct slot_range range, stru
 bool emitter_has_subscriber(const struct emitter *emitter, uint64_t origin, uint64_t client);
 bool emitter_has_subscription(const struct emitter *emitter, uint64_t origin, uint64_t client,
                               enum topic_kind kind, struct bytes name);
+/* The name of the client's subscription number `index` of this kind; false after the last one. */
+bool emitter_subscription_at(const struct emitter *emitter, uint64_t origin, uint64_t client,
+                             enum topic_kind kind, uint32_t index, struct bytes *name);
+/* An estimate of the memory of its subscriptions that is equal on all nodes. */
+uint64_t emitter_logical_size(const struct emitter *emitter, uint64_t origin, uint64_t client);
 /* False if a PUBLISH to this channel would certainly reach no subscriber. */
 bool emitter_may_deliver(const struct emitter *emitter, struct bytes channel);
 /* How many of these somebody in the cluster listens to. */

@@ -12,6 +12,7 @@ struct place {
 
 struct envelope {
     enum letter_kind kind;
+    bool is_local;
     struct place pattern, channel, text;
 };
 
@@ -56,7 +57,7 @@ static struct envelope last_envelope(const struct outbox *outbox) {
 
 void outbox_write(struct outbox *outbox, enum letter_kind kind, struct bytes channel,
                   struct bytes text) {
-    struct envelope envelope = {.kind = kind};
+    struct envelope envelope = {.kind = kind, .is_local = outbox->writes_local};
     envelope.channel = keep(outbox, channel);
     envelope.text = keep(outbox, text);
     outbox->message_bytes += ENVELOPE_BYTES;
@@ -204,6 +205,7 @@ bool outbox_take(struct outbox *outbox, struct letter *letter) {
     *letter = (struct letter){.origin = record.origin,
                               .client = record.client,
                               .kind = envelope.kind,
+                              .is_local = envelope.is_local,
                               .pattern = kept(outbox, envelope.pattern),
                               .channel = kept(outbox, envelope.channel),
                               .text = kept(outbox, envelope.text)};

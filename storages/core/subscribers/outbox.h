@@ -56,6 +56,7 @@ static inline bool letter_is_news(enum letter_kind kind) {
 struct letter {
     uint64_t origin, client; /* for whom */
     enum letter_kind kind;
+    bool is_local;        /* a message that other nodes may not have */
     struct bytes pattern; /* PATTERN_MESSAGE */
     struct bytes channel, text;
 };
@@ -71,6 +72,7 @@ struct outbox {              /* zeroed: empty */
     uint64_t message_bytes;
     uint64_t note_bytes; /* put in by outbox_note() since the outbox was last empty */
     bool has_lost_notes;
+    bool writes_local; /* for letter.is_local */
     /* outbox_share_receivers(). The letters of one list count as one. */
     struct buffer lists;
     size_t recent_lists[OUTBOX_RECENT_LISTS]; /* offsets by hash; only hints */

@@ -31,6 +31,31 @@ def transaction(client, number):
     expect([client.ask(line) for line in ("MULTI", "INCR in-multi", "EXEC")], ["+OK", "+QUEUED", [number]], "MULTI")
 
 
+class Subscriber(Connection):
+    """Returns the pushes and maps of RESP3 as lists."""
+
+    def __init__(self, agent, protocol):
+        super().__init__(agent)
+        check("server" in self.do("HELLO", protocol), "HELLO")
+        for command in ("SUBSCRIBE news", "SSUBSCRIBE news", "PSUBSCRIBE __keyevent@3__:s?t"):
+            expect(self.ask(command)[0], command.split()[0].lower(), command)
+
+    def read(self):
+        width = {b">": 1, b"%": 2}.get(self.file.peek(1)[:1])
+        return [self.read() for _ in range(width * int(self.file.readline()[1:]))] if width else super().read()
+
+
+def announce(client, number):
+    client.socket.sendall(request("PUBLISH", "news", number) + request("SPUBLISH", "news", number) +
+                          request("SET", number, ""))
+    expect([client.read() for _ in range(3)], [2, 2, "+OK"], "the counts of the receivers")
+
+
+def announced(number):
+    return [["message", "news", str(number)], ["smessage", "news", str(number)],
+            ["pmessage", "__keyevent@3__:s?t", "__keyevent@3__:set", str(number)]]
+
+
 class Load:
     """Clients that check each reply. Their database and their login must survive every move."""
 
@@ -106,6 +131,29 @@ def test_the_agents_node_fails(fault):
             check(int(client.info("agent_moves")) >= 1, "INFO counts the move")
             client.ask("SELECT 3")
             expect(client.ask("GET counter"), str(load.progress[0]), "the counter after the node is back")
+        check(nodes.equal_states(cluster.nodes), "the nodes agree")
+
+
+@pytest.mark.parametrize("fault", ["kill", "freeze"])
+def test_subscribers_get_every_message_once(fault):
+    """One subscriber is idle, and the other is blocked."""
+    with sentinels.Cluster(build.SERVER) as cluster:
+        agent = Agent(cluster.nodes)
+        node = agent.node(cluster.nodes)
+        with Subscriber(agent, 2) as idle, Subscriber(agent, 3) as blocked, Connection(agent) as publisher:
+            expect([publisher.ask("CONFIG SET notify-keyspace-events E$"), publisher.ask("SELECT 3")], ["+OK"] * 2,
+                   "the set-up")
+            blocked.socket.sendall(request("BLPOP", "jobs", 0))
+            announce(publisher, 0)
+            with getattr(cluster, fault)(node):
+                for number in range(1, 10):
+                    announce(publisher, number)
+                messages = [message for number in range(10) for message in announced(number)]
+                for client in (idle, blocked):
+                    expect([client.read() for _ in messages], messages, "the messages")
+                expect([publisher.ask("SELECT 0"), publisher.ask("RPUSH jobs x")], ["+OK", 1], "RPUSH")
+                expect([idle.ask("PING"), blocked.read()], [["pong", ""], ["jobs", "x"]], "the next replies")
+        wait_until(lambda: agent.do("PUBLISH", "news", "x") == 0, "the subscriptions end with their clients")
         check(nodes.equal_states(cluster.nodes), "the nodes agree")
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from harness import build, nodes
 from harness.agent_link import (BLOCKED, CACHES, CLOSE, DONE, LOGIN, MEMBERS, NEEDS_LOGIN, NO_LEDGER, PINNED, SETTINGS,
-                                TRANSACTION, Link, Refused, pipeline)
+                                SUBSCRIBED, TRANSACTION, Link, Refused, pipeline)
 from harness.checks import expect
 from harness.connection import Connection, request
 from harness.waits import wait_until
@@ -239,12 +239,10 @@ def test_ledger_belongs_to_its_user(three):
 # --- messages and blocked commands ---
 
 
-def test_subscriber_gets_its_kept_replies_and_is_closed(three):
+def test_receiver_of_redirected_invalidations_gets_its_kept_replies_and_is_closed(three):
     link = opened(three[0])
     link.do("HELLO 3")
-    expect(link.round("SUBSCRIBE news").flags, DONE | PINNED, "the trailer")
-    three[1].do("PUBLISH", "news", "x")
-    expect(link.frame(), (0, 0, b">3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$1\r\nx\r\n"), "the message")
+    expect(link.round("SUBSCRIBE __redis__:invalidate").flags, DONE | PINNED | SUBSCRIBED, "the trailer")
     _, repeated = link.lose_and_repeat(three[1], "INCR n", "PING")
     expect((repeated.flags & CLOSE, repeated.replies), (CLOSE, b":1\r\n"), "the second trailer")
 

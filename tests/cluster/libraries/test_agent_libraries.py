@@ -24,5 +24,4 @@ def test_kill_and_freeze():
 @pytest.mark.long
 @pytest.mark.parametrize("fault", ["kill", "restart", "freeze", "partition"])
 def test_all_libraries(fault):
-    """Celery's default worker is a subscriber, which the agent disconnects."""
-    expect_no_trace([name for name in push_pop.available() if name != "celery"], [fault] * 3, 0.005)
+    expect_no_trace(push_pop.available(), [fault] * 3, 0.005)

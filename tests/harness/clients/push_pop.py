@@ -81,9 +81,7 @@ def run_celery():
     import celery.signals
     say("version", celery.__version__)
     urls = [f"sentinel://127.0.0.1:{port}" for port in SENTINELS] or [f"redis://127.0.0.1:{PORT}"]
-    is_alone = KEY == "celery-alone"
-    app = celery.Celery(broker=";".join(f"{url}/{int(is_alone)}" for url in urls))
-    app.conf.worker_enable_remote_control = not is_alone
+    app = celery.Celery(broker=";".join(urls))
     if SENTINELS:
         app.conf.broker_transport_options = {"master_name": "mymaster"}
 
@@ -94,10 +92,10 @@ def run_celery():
     if sys.argv[2:] == ["worker"]:
         celery.signals.setup_logging.connect(lambda **_: logging.getLogger().addHandler(Errors(logging.WARNING)),
                                              weak=False)
-        app.worker_main(["--quiet", "worker", *(["--without-gossip", "--without-mingle"] if is_alone else [])])
+        app.worker_main(["--quiet", "worker"])
     else:
         produce(work.delay)
 
 
 if __name__ == "__main__":
-    (run_celery if KEY.startswith("celery") else run_redis_py)()
+    (run_celery if KEY == "celery" else run_redis_py)()

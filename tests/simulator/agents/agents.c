@@ -218,6 +218,7 @@ void agents_outlast_ledgers(struct world *world) {
     for (struct connection *link; (link = clients_any_link(world)) != NULL;)
         reset_connection(link, 0);
     world_run_until(world, world->now_us + world_paced_us(world, 500, 2), NULL);
+    publishing_node_leaves(world, 0);
     world->now_us += (LEDGER_EXPIRY_MS + 1000) * 1000ull;
     for (uint32_t id = 1; id <= world->node_count; id++)
         world->nodes[id].held_until_us = world->now_us;

@@ -172,7 +172,7 @@ Test(agent, pauses_a_client_that_does_not_read_but_lets_it_finish_its_pipeline) 
 Test(agent, leaves_unread_messages_with_the_node) {
     start();
     SEND("S\n");
-    ANSWER(2, "", AGENT_PINNED);
+    ANSWER(2, "", AGENT_SUBSCRIBED, .ledger = 7);
     box.is_client_stuck = true;
     send_large_frame(0, 0);
     cr_expect(box.link->is_paused);
@@ -281,7 +281,7 @@ Test(agent, a_closed_probe_and_a_full_node_do_not_disturb_links) {
     EXPECT(requests, "a ROUND 3 2 A\n|");
 }
 
-Test(agent, closes_a_subscriber_that_has_lost_its_link) {
+Test(agent, closes_a_pinned_client_that_has_lost_its_link) {
     start_write(AGENT_PINNED);
     fail_over();
     ANSWER(7, ":1\r\n", 0, .ledger = 7);
@@ -291,6 +291,46 @@ Test(agent, closes_a_subscriber_that_has_lost_its_link) {
     ANSWER(2, "", AGENT_PINNED);
     agent_box_kill(&box, 'c');
     cr_expect_null(box.client);
+}
+
+/* The client has the ledger 7 and three of its messages, and no round is in flight. */
+static void start_subscriber(void) {
+    start();
+    SEND("S\n");
+    ANSWER(2, "", AGENT_SUBSCRIBED, .ledger = 7);
+    agent_box_answer(&box, (struct agent_frame){.replies = BYTES("123"), .messages = 3});
+    EXPECT(requests, "a RESUME 0 0 1 0|a ROUND 1 2 S\n|");
+}
+
+Test(agent, an_idle_subscriber_moves_at_once_and_ends_its_ledger_on_any_node) {
+    start_subscriber();
+    fail_over();
+    EXPECT(requests, "c RESUME 0 7 2 1 3|c ROUND 2 0|");
+    ANSWER(0, "45", AGENT_SUBSCRIBED, .ledger = 7, .messages = 5);
+    EXPECT(replies, "12345");
+    agent_box_close(&box, box.link);
+    EXPECT(requests, "c RESUME 0 7 3 1 5|c ROUND 3 0|");
+    agent_box_close(&box, box.client);
+    EXPECT(requests, "c RESUME 0 7 4 1 5|c END 7 0|");
+}
+
+Test(agent, closes_a_subscriber_whose_ledger_is_unknown) {
+    start_subscriber();
+    fail_over();
+    ANSWER(0, "", AGENT_NO_LEDGER);
+    cr_expect_null(box.client);
+    EXPECT(replies, "123");
+}
+
+Test(agent, closes_a_subscriber_after_a_minute_without_a_node) {
+    start_subscriber();
+    for (const char *host = "abc"; *host != '\0'; host++)
+        agent_box_kill(&box, *host);
+    agent_box_pass(&box, 59 * 1000);
+    cr_expect_not_null(box.client);
+    agent_box_pass(&box, 2000);
+    cr_expect_null(box.client);
+    EXPECT(replies, "123");
 }
 
 Test(agent, invalidates_a_cache_at_the_loss_and_after_the_repeated_replies) {

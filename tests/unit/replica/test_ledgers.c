@@ -722,3 +722,92 @@ Test(ledgers, put_back_the_answer_to_a_client_that_has_hung_up) {
     cr_expect(is_closed(link.client));
     EXPECT(ask(LIST), ":1 *1 $1 a");
 }
+
+/* --- messages --------------------------------------------------------------------------------- */
+
+#define SUBSCRIBED(channel) "*3 $9 subscribe $1 " channel " :1"
+#define MESSAGE(channel, text) "*3 $7 message $1 " channel " $1 " text
+
+/* Its agent has so many messages, and the replies of its last round. */
+static enum ledger_result resume_subscriber(struct link *link, uint32_t node, uint64_t messages) {
+    struct box_client *client = connect_to(node);
+    client->session->ledger.messages = messages;
+    next_round(link);
+    return resume_with(link, client);
+}
+
+Test(ledgers, keep_subscriptions_beyond_a_release_and_messages_for_half_a_minute) {
+    struct link link = open_on(first), late = open_on(first);
+    EXPECT(round_of(&link, "SUBSCRIBE c"), SUBSCRIBED("c"));
+    EXPECT(round_of(&late, "SUBSCRIBE c"), SUBSCRIBED("c"));
+    crash(first);
+    EXPECT(ask("PUBLISH c 1"), ":2");
+    replica_box_run(&box, 20 * SECOND);
+    cr_expect_eq(ledgers_on(second)->detached_count, 2);
+    EXPECT(ask("PUBLISH c 2"), ":2");
+    cr_expect_eq(resume_subscriber(&link, second, 0), LEDGER_DONE);
+    EXPECT(replies_of(link.client), MESSAGE("c", "1") " " MESSAGE("c", "2"));
+    replica_box_run(&box, 25 * SECOND);
+    cr_expect_eq(resume_subscriber(&late, second, 0), LEDGER_INCOMPLETE);
+    cr_expect_eq(resume_subscriber(&late, second, 3), LEDGER_INCOMPLETE, "more than there were");
+    cr_expect_eq(resume_subscriber(&late, second, 1), LEDGER_DONE);
+    EXPECT(replies_of(late.client), MESSAGE("c", "2"));
+    disconnect(late.client);
+    replica_box_run(&box, 125 * SECOND);
+    EXPECT(ask("PUBSUB NUMSUB c"), "*2 $1 c :1");
+    cr_expect_null(ledgers_on(second)->blocks.next);
+}
+
+Test(ledgers, drop_the_oldest_messages_of_the_largest_user_before_any_reply) {
+    enum { LIMIT = 1 << 20, MESSAGES = 16 };
+    replica_set_client_memory_limit(box.replicas[second],
+                                    (struct client_memory_limit){.tracked_bytes = 4 * LIMIT});
+    uint32_t user = add_user();
+    EXPECT(ask("RAFT USER other resetchannels &m"), "+OK");
+    struct link modest = open_as(first, user), writer = open_on(first), greedy = open_on(first);
+    EXPECT(round_of(&modest, "SUBSCRIBE m"), SUBSCRIBED("m"));
+    EXPECT(round_of(&greedy, "SUBSCRIBE g"), SUBSCRIBED("g"));
+    EXPECT(round_of(&writer, "INCR n"), ":1");
+    EXPECT(ask("PUBLISH m 1"), ":1");
+    for (int i = 0; i < MESSAGES; i++) {
+        EXPECT(ask("EVAL \"return redis.call('PUBLISH', 'g', ('x'):rep(1e5))\" 0"), ":1");
+        cr_expect_leq(ledgers_on(second)->kept_bytes, LIMIT + LIMIT / 8);
+    }
+    EXPECT(resume_on(&writer, second), ":1");
+    cr_expect_eq(resume_subscriber(&greedy, second, 0), LEDGER_INCOMPLETE);
+    cr_expect_eq(resume_subscriber(&greedy, second, MESSAGES - 4), LEDGER_DONE);
+    cr_expect_eq(greedy.client->replies.size / 100000, 4);
+    struct box_client *client = connect_to(second);
+    replica_session_log_in(replica_of(client), client->session, user);
+    cr_expect_eq(resume_with(&modest, client), LEDGER_DONE);
+    EXPECT(replies_of(client), SUBSCRIBED("m") " " MESSAGE("m", "1"));
+}
+
+Test(ledgers, limit_the_memory_of_detached_subscriptions) {
+    enum { MEMBER_BYTES = 1 << 20, NAME_BYTES = 10000, LINKS = 6 };
+    replica_box_run(&box, 200 * MS);
+    for (uint32_t node = 1; node <= box.count; node++)
+        storages_meter(replica_storages(box.replicas[node]))->limit.process_bytes = MEMBER_BYTES;
+    char line[NAME_BYTES + 16];
+    for (int i = 0; i < LINKS; i++) {
+        struct link greedy = open_on(first);
+        (void)snprintf(line, sizeof(line), "PSUBSCRIBE %0*d", NAME_BYTES, i);
+        cr_expect_eq(round_of(&greedy, line)[0], '*');
+        disconnect(greedy.client);
+        run();
+    }
+    EXPECT(ask("INCR n\r\nPUBSUB NUMPAT"), ":1 :3");
+}
+
+Test(ledgers, count_the_same_messages_after_a_rollback) {
+    struct link link = open_on(first);
+    EXPECT(round_of(&link, "SUBSCRIBE c"), SUBSCRIBED("c"));
+    EXPECT(ask("PUBLISH c 1"), ":1");
+    box_client_send(&box, direct,
+                    "EVAL \"redis.call('INCR', 'n') redis.call('PUBLISH', 'c', 'x') "
+                    "return ('x'):rep(2e9)\" 0\r\nPUBLISH c 2\r\n");
+    replica_box_run(&box, SECOND);
+    cr_assert_eq(replica_statistics(box.replicas[second])->rollbacks, 1);
+    cr_expect_eq(link.client->session->ledger.messages, 2);
+    EXPECT(resume_on(&link, second), SUBSCRIBED("c") " " MESSAGE("c", "1") " " MESSAGE("c", "2"));
+}

@@ -173,9 +173,18 @@ static uint32_t size_of(const struct item *item) {
 static void take_from_queue(struct sorting *sorting, const struct queue *queue, uint32_t first) {
     work_add(sorting->call->storages,
              cost_of_queue_seek(queue, first, queue_limit_for(sorting->call)));
-    struct queue_cursor cursor = queue_seek(queue, first);
+    struct queue_cursor start = queue_seek(queue, first), cursor = start;
+    size_t size = 0;
     for (uint32_t i = 0; i < sorting->count; i++, queue_cursor_step(&cursor, QUEUE_TAIL))
-        sorting->elements[i].text = queue_cursor_item(&cursor);
+        size += queue_cursor_scratch_size(&cursor);
+    /* Only numbers are printed, and without gaps. */
+    sorting->rooms = memory_allocate(size);
+    char *scratch = (char *)sorting->rooms;
+    cursor = start;
+    for (uint32_t i = 0; i < sorting->count; i++, queue_cursor_step(&cursor, QUEUE_TAIL)) {
+        sorting->elements[i].text = queue_cursor_item(&cursor, scratch);
+        scratch += queue_cursor_scratch_size(&cursor);
+    }
 }
 
 static void take_from_set(struct sorting *sorting, const struct set *set, uint32_t first) {
@@ -374,9 +383,10 @@ static void emit_result(struct command_call *call, struct bytes key, const struc
     struct effects *effects = effect_open(call, 2 + queue_size(queue));
     effect_add(effects, BYTES("RPUSH"));
     effect_add(effects, key);
+    char scratch[QUEUE_SCRATCH_SIZE];
     for (struct queue_cursor at = queue_seek(queue, 0); at.block != NULL;
          queue_cursor_step(&at, QUEUE_TAIL))
-        effect_add(effects, queue_cursor_item(&at));
+        effect_add(effects, queue_cursor_item(&at, scratch));
 }
 
 static void store_results(const struct sorting *sorting, uint32_t first, uint32_t end) {

@@ -1,11 +1,9 @@
 /* queue.c: a doubly linked chain of blocks, each a gap, packed items, a gap.
  *
- * An item is its size, its bytes and its size again, so that it can be walked over in both
- * directions; a size takes one byte below 255, else five. Because a block has room in front as well
- * as behind, pushing at the head writes a few bytes where a packed list would move all others. A
- * block grows up to the limit; then a fresh one begins beside it. A block whose items fill less
- * than half of it moves them instead of growing: that is what a FIFO does once per half a block of
- * items.
+ * stored_item.h has the form of an item. Because a block has room in front as well as behind,
+ * pushing at the head writes a few bytes where a packed list would move all others. A block grows
+ * up to the limit; then a fresh one begins beside it. A block whose items fill less than half of it
+ * moves them instead of growing: that is what a FIFO does once per half a block of items.
  *
  * Most lists are short: one block, and one word that points to it. Links to neighbours come with
  * the second block, or with a size at which they no longer matter. */
@@ -17,16 +15,20 @@
 #include "base/memory.h"
 #include "base/prefetch.h"
 #include "storages/core/structures/value_view.h"
+#include "storages/queue/stored_item.h"
 
 enum {
-    LONG_SIZE = 0xff,    /* the byte that announces a size of four bytes */
     ALLOCATION_MIN = 64, /* bytes of a trimmed block, with its header */
     BARE_MAX = 512,      /* bytes of the largest block without links */
     SECOND_ALLOCATION = 1024,
     FULL_ALLOCATION_FROM = 4, /* blocks: a queue with this many gets new ones at full size */
     LIMIT_KINDS = 5,          /* list-max-listpack-size -1 to -5 */
     LIMIT_BYTES_MIN = 4096,
+    LIMIT_BYTES_MAX = LIMIT_BYTES_MIN << (LIMIT_KINDS - 1),
     LIMIT_BYTES_WITH_COUNT = 8192,
+    /* An item takes at least two bytes, and half of its logical size. */
+    COUNT_MASK = LIMIT_BYTES_MAX / 2 - 1,
+    LOGICAL_MASK = LIMIT_BYTES_MAX * 2 - 1,
 };
 
 struct links {
@@ -36,9 +38,10 @@ struct links {
 
 /* Offsets are bytes from the block's own beginning. */
 struct queue_block {
-    uint32_t count;      /* items, at least one outside of queue.c */
-    uint32_t start, end; /* where the items are */
-    uint32_t size : 31;  /* of all */
+    uint32_t count : 15;   /* items, at least one outside of queue.c */
+    uint32_t logical : 17; /* see block_logical() */
+    uint32_t start, end;   /* where the items are */
+    uint32_t size : 31;    /* of all */
     uint32_t is_linked : 1;
     struct links links[]; /* if it is linked; then room for items */
 };
@@ -46,14 +49,14 @@ enum {
     BARE_HEADER = sizeof(struct queue_block),
     LINKED_HEADER = BARE_HEADER + offsetof(struct links, place) + sizeof(uint32_t),
 };
-/* Where blocks end depends on it, and so does what DUMP answers. */
+/* Where queue_recut() ends blocks depends on it, and so does the reply of DUMP. */
 _Static_assert(LINKED_HEADER == 36, "blocks end where they always did");
 
 /* What a queue of one block does not need. All its blocks have links. */
 struct chain {
     struct queue_block *head, *tail;
     uint64_t size;
-    uint64_t bytes; /* of all items, as blocks hold them */
+    uint64_t bytes; /* the logical sizes of all items */
     uint64_t blocks;
     struct block_view *view;      /* NULL: nobody reads what was */
     struct queue_block *bookmark; /* where queue_defragment() continues, or NULL */
@@ -88,15 +91,6 @@ static struct block_view *view_of(const struct queue *queue) {
     return is_chained(queue) ? chain_of(queue)->view : NULL;
 }
 
-/* Items have come or gone. */
-static void change_size(struct queue *queue, int64_t by) {
-    if (is_chained(queue)) chain_of(queue)->size += (uint64_t)by;
-}
-
-static void change_bytes(struct queue *queue, int64_t by) {
-    if (is_chained(queue)) chain_of(queue)->bytes += (uint64_t)by;
-}
-
 struct limits {
     uint32_t bytes;  /* of a block's items */
     uint32_t count;  /* items in a block */
@@ -115,55 +109,82 @@ static struct limits limits_of(int64_t limit) {
 
 /* --- items in a block ---------------------------------------------------------------------- */
 
-static uint32_t packed_item_size(size_t size) {
-    return (uint32_t)size + (size < LONG_SIZE ? 2 : 10);
+_Static_assert((int)STORED_HALVES_MAX < (int)QUEUE_SCRATCH_SIZE, "a number fits");
+
+/* An item that is about to be stored, and the bytes that it will take. */
+struct new_item {
+    struct bytes text;
+    uint32_t size;
+};
+
+static struct new_item new_item_of(struct bytes text) {
+    CHECK(text.size <= QUEUE_ITEM_MAX);
+    return (struct new_item){text, stored_size_for(text)};
 }
 
-static void item_write(char *at, struct bytes item) {
-    uint32_t size = (uint32_t)item.size;
-    if (size < LONG_SIZE) {
-        *at++ = (char)size;
-    } else {
-        *at++ = (char)LONG_SIZE;
-        store_u32(at, size);
-        at += 4;
-    }
-    if (size > 0) memmove(at, item.data, size);
-    at += size;
-    if (size < LONG_SIZE) {
-        *at = (char)size;
-    } else {
-        store_u32(at, size);
-        at[4] = (char)LONG_SIZE;
-    }
+static const char *item_at(const struct queue_block *block, uint32_t offset) {
+    return (const char *)block + offset;
 }
 
-static struct bytes item_read(const char *at) {
-    uint32_t size = (uint8_t)at[0];
-    if (size < LONG_SIZE) return bytes_of(at + 1, size);
-    return bytes_of(at + 5, load_u32(at + 1));
-}
-
-static struct bytes item_at(const struct queue_block *block, uint32_t offset) {
-    return item_read((const char *)block + offset);
+static uint32_t logical_at(const struct queue_block *block, uint32_t offset) {
+    return stored_logical_size(stored_text_size(item_at(block, offset)));
 }
 
 static uint32_t offset_behind(const struct queue_block *block, uint32_t offset) {
-    return offset + packed_item_size(item_at(block, offset).size);
+    return offset + stored_size_at(item_at(block, offset));
 }
 
 /* The item that ends here begins there. */
 static uint32_t offset_before(const struct queue_block *block, uint32_t end) {
-    const char *at = (const char *)block + end;
-    uint32_t size = (uint8_t)at[-1];
-    if (size == LONG_SIZE) size = load_u32(at - 5);
-    return end - packed_item_size(size);
+    return end - stored_size_before(item_at(block, end));
 }
 
 /* --- blocks -------------------------------------------------------------------------------- */
 
 static uint32_t block_used(const struct queue_block *block) {
     return block->end - block->start;
+}
+
+/* The logical sizes of its items. The field is too narrow only for a single large item, whose
+ * logical size is its stored one. */
+static uint32_t block_logical(const struct queue_block *block) {
+    return block_used(block) > LOGICAL_MASK ? block_used(block) : block->logical;
+}
+
+/* A number of items and their logical sizes; negative for items that leave. */
+struct tally {
+    int64_t count, logical;
+};
+
+static struct tally tally_of(const struct queue_block *block) {
+    return (struct tally){block->count, block_logical(block)};
+}
+
+static struct tally negated(struct tally tally) {
+    return (struct tally){-tally.count, -tally.logical};
+}
+
+static struct tally tally_from(const struct queue_block *block, uint32_t offset) {
+    struct tally tally = {0};
+    for (; offset < block->end; offset = offset_behind(block, offset))
+        tally = (struct tally){tally.count + 1, tally.logical + logical_at(block, offset)};
+    return tally;
+}
+
+static void count_in_block(struct queue_block *block, struct tally change) {
+    block->count = (uint64_t)(block->count + change.count) & COUNT_MASK;
+    block->logical = (uint64_t)(block->logical + change.logical) & LOGICAL_MASK;
+}
+
+static void count_in_chain(struct queue *queue, struct tally change) {
+    if (!is_chained(queue)) return;
+    chain_of(queue)->size += (uint64_t)change.count;
+    chain_of(queue)->bytes += (uint64_t)change.logical;
+}
+
+static void count_change(struct queue *queue, struct queue_block *block, struct tally change) {
+    count_in_block(block, change);
+    count_in_chain(queue, change);
 }
 
 static uint32_t header_of(const struct queue_block *block) {
@@ -229,7 +250,7 @@ static struct queue_block *block_reallocate(struct queue *queue, struct queue_bl
                                             uint32_t allocation, uint32_t room) {
     struct queue_block *other = block_create(queue, allocation);
     uint32_t used = block_used(block);
-    other->count = block->count;
+    count_in_block(other, tally_of(block));
     other->start += room;
     other->end = other->start + used;
     memcpy((char *)other + other->start, (char *)block + block->start, used);
@@ -294,7 +315,7 @@ static void block_release(struct queue *queue, struct queue_block *block) {
         *(next == NULL ? &chain->tail : &next->links->previous) = previous;
         if (chain->bookmark == block) chain->bookmark = previous;
         chain->blocks -= 1;
-        chain->bytes -= block_used(block);
+        count_in_chain(queue, negated(tally_of(block)));
         drop_chain(queue);
     }
     block_release_viewed(view_of(queue), block);
@@ -367,16 +388,11 @@ static struct queue_block *block_make_room(struct queue *queue, struct queue_blo
     return NULL;
 }
 
-static void block_push(struct queue_block *block, enum queue_end end, struct bytes item,
-                       uint32_t size) {
-    if (end == QUEUE_HEAD) {
-        block->start -= size;
-        item_write((char *)block + block->start, item);
-    } else {
-        item_write((char *)block + block->end, item);
-        block->end += size;
-    }
-    block->count += 1;
+/* Writes the item into the place that has been made for it. */
+static void block_put(struct queue *queue, struct queue_block *block, uint32_t offset,
+                      struct new_item item) {
+    stored_write((char *)block + offset, item.text, item.size);
+    count_change(queue, block, (struct tally){1, stored_logical_size(item.text.size)});
 }
 
 /* An empty block for an item of this size behind this block, or in front of all (NULL); its room is
@@ -400,8 +416,8 @@ static struct queue_block *block_begin(struct queue *queue, struct queue_block *
 
 /* Puts the item between two neighbouring blocks, or beside one that is at an end. */
 static void add_between(struct queue *queue, struct queue_block *left, struct queue_block *right,
-                        struct bytes item, struct limits limits) {
-    uint32_t size = packed_item_size(item.size);
+                        struct new_item item, struct limits limits) {
+    uint32_t size = item.size;
     struct queue_block *block = block_make_room(queue, left, QUEUE_TAIL, size, limits);
     enum queue_end end = QUEUE_TAIL;
     if (block == NULL) {
@@ -413,15 +429,17 @@ static void add_between(struct queue *queue, struct queue_block *left, struct qu
         block = block_begin(queue, left, end, size, limits);
     }
     touch(queue, block);
-    block_push(block, end, item, size);
-    change_size(queue, 1);
-    change_bytes(queue, size);
+    if (end == QUEUE_HEAD)
+        block->start -= size;
+    else
+        block->end += size;
+    block_put(queue, block, end == QUEUE_HEAD ? block->start : block->end - size, item);
 }
 
 /* Puts the item into a block that accepts it, at an offset between two of its items. */
 static void add_inside(struct queue *queue, struct queue_block *block, uint32_t offset,
-                       struct bytes item, struct limits limits) {
-    uint32_t size = packed_item_size(item.size), before = offset - block->start;
+                       struct new_item item, struct limits limits) {
+    uint32_t size = item.size, before = offset - block->start;
     touch(queue, block);
     if (block_room(block, QUEUE_TAIL) < size) {
         if (block_capacity(block) - block_used(block) >= size)
@@ -431,18 +449,8 @@ static void add_inside(struct queue *queue, struct queue_block *block, uint32_t 
     }
     char *at = (char *)block + block->start + before;
     memmove(at + size, at, block_used(block) - before);
-    item_write(at, item);
     block->end += size;
-    block->count += 1;
-    change_size(queue, 1);
-    change_bytes(queue, size);
-}
-
-static uint32_t items_from(const struct queue_block *block, uint32_t offset) {
-    uint32_t count = 0;
-    for (; offset < block->end; offset = offset_behind(block, offset))
-        count += 1;
-    return count;
+    block_put(queue, block, block->start + before, item);
 }
 
 /* Moves what stands behind so many bytes of items into a fresh block behind this one, which may
@@ -456,21 +464,21 @@ static struct queue_block *block_split(struct queue *queue, struct queue_block *
     struct queue_block *right = block_create(queue, allocation_for(queue, moved, limits));
     memcpy((char *)right + right->start, (char *)block + offset, moved);
     right->end += moved;
-    right->count = items_from(block, offset);
+    count_in_block(right, tally_from(block, offset));
     block->end = offset;
-    block->count -= right->count;
+    count_in_block(block, negated(tally_of(right)));
     block_link(queue, right, block);
     return block;
 }
 
 /* Puts the item at this offset of a block that is not empty. */
 static void add_at(struct queue *queue, struct queue_block *block, uint32_t offset,
-                   struct bytes item, struct limits limits) {
+                   struct new_item item, struct limits limits) {
     if (offset == block->start) {
         add_between(queue, previous_of(block), block, item, limits);
     } else if (offset == block->end) {
         add_between(queue, block, next_of(block), item, limits);
-    } else if (block_accepts(block, packed_item_size(item.size), limits)) {
+    } else if (block_accepts(block, item.size, limits)) {
         add_inside(queue, block, offset, item, limits);
     } else {
         block = block_split(queue, block, offset - block->start, limits);
@@ -484,18 +492,52 @@ struct queue *queue_create(void) {
     return memory_allocate_zeroed(sizeof(struct queue));
 }
 
+/* Appends a block for so many bytes of items, which the caller writes and counts. */
+static struct queue_block *append_block(struct queue *queue, uint32_t used) {
+    if (head_of(queue) != NULL) make_chain(queue);
+    struct queue_block *block = block_create(queue, exact_allocation(queue, used));
+    block_link(queue, block, tail_of(queue));
+    return block;
+}
+
+static void append_stored(struct queue_block *block, const char *items, uint32_t size) {
+    memcpy((char *)block + block->end, items, size);
+    block->end += size;
+}
+
 struct queue *queue_copy(const struct queue *queue) {
     struct queue *copy = queue_create();
     for (const struct queue_block *block = head_of(queue); block != NULL; block = next_of(block)) {
-        uint32_t used = block_used(block);
-        if (head_of(copy) != NULL) make_chain(copy);
-        struct queue_block *other = block_create(copy, exact_allocation(copy, used));
-        memcpy((char *)other + other->start, (const char *)block + block->start, used);
-        other->end += used;
-        other->count = block->count;
-        block_link(copy, other, tail_of(copy));
-        change_size(copy, other->count);
-        change_bytes(copy, used);
+        struct queue_block *other = append_block(copy, block_used(block));
+        append_stored(other, item_at(block, block->start), block_used(block));
+        count_change(copy, other, tally_of(block));
+    }
+    return copy;
+}
+
+/* The items from the cursor on whose logical sizes fill one block. */
+static struct tally tally_to_limit(struct queue_cursor at, struct limits limits, uint32_t *used) {
+    struct tally tally = {0};
+    for (*used = 0; at.block != NULL; queue_cursor_step(&at, QUEUE_TAIL)) {
+        struct tally more = {tally.count + 1, tally.logical + logical_at(at.block, at.offset)};
+        if (tally.count > 0 && (more.count > limits.count || more.logical > limits.bytes)) break;
+        tally = more;
+        *used += stored_size_at(item_at(at.block, at.offset));
+    }
+    return tally;
+}
+
+struct queue *queue_recut(const struct queue *queue, int64_t limit) {
+    struct queue *copy = queue_create();
+    for (struct queue_cursor at = queue_seek(queue, 0); at.block != NULL;) {
+        uint32_t used;
+        struct tally tally = tally_to_limit(at, limits_of(limit), &used);
+        struct queue_block *block = append_block(copy, used);
+        for (; block_used(block) < used; queue_cursor_step(&at, QUEUE_TAIL)) {
+            const char *item = item_at(at.block, at.offset);
+            append_stored(block, item, stored_size_at(item));
+        }
+        count_change(copy, block, tally);
     }
     return copy;
 }
@@ -508,7 +550,6 @@ void queue_destroy(struct queue *queue) {
 bool queue_destroy_some(struct queue *queue, uint64_t *budget) {
     for (struct queue_block *head; (head = head_of(queue)) != NULL; *budget -= 1) {
         if (*budget == 0) return false;
-        change_size(queue, -(int64_t)head->count);
         block_release(queue, head);
     }
     memory_release(chain_of(queue));
@@ -523,7 +564,7 @@ uint64_t queue_size(const struct queue *queue) {
 
 uint64_t queue_bytes(const struct queue *queue) {
     if (is_chained(queue)) return chain_of(queue)->bytes;
-    return queue->word == 0 ? 0 : block_used(head_of(queue));
+    return queue->word == 0 ? 0 : block_logical(head_of(queue));
 }
 
 uint64_t queue_blocks(const struct queue *queue) {
@@ -546,8 +587,8 @@ void queue_prefetch(const struct queue *queue, unsigned stage) {
     }
 }
 
-static void push(struct queue *queue, enum queue_end end, struct bytes item, struct limits limits) {
-    CHECK(item.size <= QUEUE_ITEM_MAX);
+static void push(struct queue *queue, enum queue_end end, struct new_item item,
+                 struct limits limits) {
     if (end == QUEUE_HEAD)
         add_between(queue, NULL, head_of(queue), item, limits);
     else
@@ -555,21 +596,20 @@ static void push(struct queue *queue, enum queue_end end, struct bytes item, str
 }
 
 void queue_push(struct queue *queue, enum queue_end end, struct bytes item, int64_t limit) {
-    push(queue, end, item, limits_of(limit));
+    push(queue, end, new_item_of(item), limits_of(limit));
 }
 
 void queue_adopt(struct queue *queue, char *allocation, size_t size) {
-    CHECK(size <= QUEUE_ITEM_MAX && size > LIMIT_BYTES_MIN << (LIMIT_KINDS - 1));
-    uint32_t used = packed_item_size(size), all = LINKED_HEADER + used;
+    CHECK(size <= QUEUE_ITEM_MAX && size > LIMIT_BYTES_MAX);
+    uint32_t used = stored_logical_size(size), all = LINKED_HEADER + used;
     struct queue_block *block = memory_resize(allocation, memory_for_element(all));
     char *at = (char *)block + LINKED_HEADER;
-    item_write(at, bytes_of(memmove(at + 5, block, size), size));
-    *block = (struct queue_block){1, LINKED_HEADER, all, all & INT32_MAX, true};
+    stored_write(at, bytes_of(block, size), used);
+    *block = (struct queue_block){0, 0, LINKED_HEADER, all, all & INT32_MAX, true};
     memset(block->links, 0, LINKED_HEADER - BARE_HEADER);
     if (head_of(queue) != NULL) make_chain(queue);
     block_link(queue, block, tail_of(queue));
-    change_size(queue, 1);
-    change_bytes(queue, used);
+    count_change(queue, block, (struct tally){1, used});
 }
 
 void queue_shrink_last(struct queue *queue, bool is_before_last) {
@@ -585,28 +625,30 @@ void queue_push_all(struct queue *queue, enum queue_end end, const struct bytes 
     struct limits limits = limits_of(limit);
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < count; i++)
-        bytes += packed_item_size(items[i].size);
+        bytes += new_item_of(items[i]).size;
     const struct queue_block *near = end == QUEUE_HEAD ? head_of(queue) : tail_of(queue);
     uint64_t all = (uint64_t)count + (near == NULL ? 0 : near->count);
     bool is_one_block = bytes <= limits.bytes && all <= limits.count;
     if (is_one_block) limits.coming = (uint32_t)bytes;
     for (uint32_t i = 0; i < count; i++) {
-        if (is_one_block) limits.coming -= packed_item_size(items[i].size);
-        push(queue, end, items[i], limits);
+        struct new_item item = new_item_of(items[i]);
+        if (is_one_block) limits.coming -= item.size;
+        push(queue, end, item, limits);
     }
 }
 
-bool queue_peek(const struct queue *queue, enum queue_end end, struct bytes *item) {
+bool queue_peek(const struct queue *queue, enum queue_end end, struct bytes *item,
+                char scratch[QUEUE_SCRATCH_SIZE]) {
     if (queue_size(queue) == 0) return false;
     const struct queue_block *block = end == QUEUE_HEAD ? head_of(queue) : tail_of(queue);
-    *item = item_at(block, end == QUEUE_HEAD ? block->start : offset_before(block, block->end));
+    uint32_t offset = end == QUEUE_HEAD ? block->start : offset_before(block, block->end);
+    *item = stored_read(item_at(block, offset), scratch);
     return true;
 }
 
 void queue_drop(struct queue *queue, enum queue_end end, uint64_t count) {
     uint64_t size = queue_size(queue);
     if (count > size) count = size;
-    change_size(queue, -(int64_t)count);
     while (count > 0) {
         struct queue_block *block = end == QUEUE_HEAD ? head_of(queue) : tail_of(queue);
         if (block->count <= count) {
@@ -615,15 +657,13 @@ void queue_drop(struct queue *queue, enum queue_end end, uint64_t count) {
             continue;
         }
         touch(queue, block);
-        uint32_t used = block_used(block);
-        block->count -= (uint32_t)count;
+        struct tally dropped = {(int64_t)count, 0};
         for (; count > 0; count--) {
-            if (end == QUEUE_HEAD)
-                block->start = offset_behind(block, block->start);
-            else
-                block->end = offset_before(block, block->end);
+            if (end == QUEUE_TAIL) block->end = offset_before(block, block->end);
+            dropped.logical += logical_at(block, end == QUEUE_HEAD ? block->start : block->end);
+            if (end == QUEUE_HEAD) block->start = offset_behind(block, block->start);
         }
-        change_bytes(queue, (int64_t)block_used(block) - used);
+        count_change(queue, block, negated(dropped));
         if (blocks_of(queue) == 1) block_trim(queue, block);
     }
 }
@@ -663,9 +703,25 @@ struct queue_cursor queue_seek(const struct queue *queue, uint64_t index) {
     return (struct queue_cursor){block, offset};
 }
 
-struct bytes queue_cursor_item(const struct queue_cursor *cursor) {
+static const char *item_under(const struct queue_cursor *cursor) {
     CHECK(cursor->block != NULL);
     return item_at(cursor->block, cursor->offset);
+}
+
+struct bytes queue_cursor_item(const struct queue_cursor *cursor, char *scratch) {
+    return stored_read(item_under(cursor), scratch);
+}
+
+size_t queue_cursor_size(const struct queue_cursor *cursor) {
+    return stored_text_size(item_under(cursor));
+}
+
+size_t queue_cursor_scratch_size(const struct queue_cursor *cursor) {
+    return stored_is_number(item_under(cursor)) ? queue_cursor_size(cursor) + 1 : 0;
+}
+
+bool queue_cursor_equals(const struct queue_cursor *cursor, struct bytes item) {
+    return queue_cursor_size(cursor) == item.size && stored_has_text(item_under(cursor), item);
 }
 
 void queue_cursor_step(struct queue_cursor *cursor, enum queue_end towards) {
@@ -683,32 +739,32 @@ void queue_cursor_step(struct queue_cursor *cursor, enum queue_end towards) {
 
 void queue_insert(struct queue *queue, struct queue_cursor at, enum queue_end side,
                   struct bytes item, int64_t limit) {
-    CHECK(at.block != NULL && item.size <= QUEUE_ITEM_MAX);
+    CHECK(at.block != NULL);
     uint32_t offset = side == QUEUE_HEAD ? at.offset : offset_behind(at.block, at.offset);
-    add_at(queue, at.block, offset, item, limits_of(limit));
+    add_at(queue, at.block, offset, new_item_of(item), limits_of(limit));
 }
 
 /* Cuts the item out of its block, which may become empty. */
 static void block_cut(struct queue *queue, struct queue_block *block, uint32_t offset) {
     touch(queue, block);
     uint32_t behind = offset_behind(block, offset);
+    count_change(queue, block, negated((struct tally){1, logical_at(block, offset)}));
     if (offset == block->start) {
         block->start = behind;
     } else {
         memmove((char *)block + offset, (char *)block + behind, block->end - behind);
         block->end -= behind - offset;
     }
-    block->count -= 1;
-    change_size(queue, -1);
-    change_bytes(queue, (int64_t)offset - behind);
 }
 
-void queue_replace(struct queue *queue, struct queue_cursor at, struct bytes item, int64_t limit) {
-    CHECK(at.block != NULL && item.size <= QUEUE_ITEM_MAX);
+void queue_replace(struct queue *queue, struct queue_cursor at, struct bytes text, int64_t limit) {
+    CHECK(at.block != NULL);
+    struct new_item item = new_item_of(text);
     struct queue_block *block = at.block;
     touch(queue, block);
-    if (item_at(block, at.offset).size == item.size && view_of(queue) == NULL) {
-        item_write((char *)block + at.offset, item);
+    if (stored_size_at(item_under(&at)) == item.size && view_of(queue) == NULL) {
+        count_change(queue, block, negated((struct tally){1, logical_at(block, at.offset)}));
+        block_put(queue, block, at.offset, item);
         return;
     }
     uint32_t before = at.offset - block->start;
@@ -780,18 +836,18 @@ struct bytes queue_block_items(const struct queue_block *block) {
     return bytes_of((const char *)block + block->start, block_used(block));
 }
 
-struct bytes queue_take_item(struct bytes *items) {
-    struct bytes item = item_read(items->data);
-    *items = bytes_slice(*items, packed_item_size(item.size), items->size);
+struct bytes queue_take_item(struct bytes *items, char scratch[QUEUE_SCRATCH_SIZE]) {
+    struct bytes item = stored_read(items->data, scratch);
+    *items = bytes_slice(*items, stored_size_at(items->data), items->size);
     return item;
 }
 
 uint64_t queue_digest(const struct queue *queue) {
     uint64_t digest = hash_chain(0, queue_size(queue));
     for (const struct queue_block *block = head_of(queue); block != NULL; block = next_of(block)) {
-        uint32_t offset = block->start;
-        for (; offset < block->end; offset = offset_behind(block, offset))
-            digest = hash_chain(digest, hash_bytes(item_at(block, offset), 0));
+        char scratch[QUEUE_SCRATCH_SIZE];
+        for (struct bytes items = queue_block_items(block); items.size > 0;)
+            digest = hash_chain(digest, hash_bytes(queue_take_item(&items, scratch), 0));
     }
     return digest;
 }
@@ -813,13 +869,14 @@ void queue_check(const struct queue *queue) {
         CHECK(block->count > 0);
         CHECK(block->start >= header_of(block));
         CHECK(block->start <= block->end && block->end <= block->size);
-        CHECK(items_from(block, block->start) == block->count);
+        struct tally tally = tally_from(block, block->start);
+        CHECK(tally.count == block->count && tally.logical == block_logical(block));
         uint32_t offset = block->end, count = 0;
         for (; offset > block->start; offset = offset_before(block, offset))
             count += 1;
         CHECK(offset == block->start && count == block->count);
         size += block->count;
-        bytes += block_used(block);
+        bytes += block_logical(block);
         blocks += 1;
         previous = block;
     }

@@ -7,14 +7,14 @@
  *
  * Pure: equal contents give equal digests, however they came about and were cut into blocks.
  * Ownership: spans passed in are copied and must not point into the same queue; spans handed out
- * are valid until the queue next changes. Counts and indexes are in items, sizes in bytes; an item
- * has at most QUEUE_ITEM_MAX bytes. */
+ * are valid until the queue or their `scratch` changes, into which a number is printed. Counts and
+ * indexes are in items, sizes in bytes; an item has at most QUEUE_ITEM_MAX bytes. */
 #pragma once
 
 #include "base/bytes.h"
 #include "storages/core/keyspace/keyspace.h"
 
-enum { QUEUE_ITEM_MAX = 1 << 30 };
+enum { QUEUE_ITEM_MAX = 1 << 30, QUEUE_SCRATCH_SIZE = 24 };
 
 enum queue_end { QUEUE_HEAD, QUEUE_TAIL };
 
@@ -23,13 +23,15 @@ struct queue; /* Opaque: its fields live in queue.c. */
 
 struct queue *queue_create(void);
 struct queue *queue_copy(const struct queue *queue);
+/* A copy whose blocks end at places that depend only on the items and the limit. */
+struct queue *queue_recut(const struct queue *queue, int64_t limit);
 void queue_destroy(struct queue *queue); /* NULL is allowed. */
 /* Releases at most *budget blocks and takes their number off it; true when the queue itself is
  * destroyed. */
 bool queue_destroy_some(struct queue *queue, uint64_t *budget);
 
 uint64_t queue_size(const struct queue *queue);
-/* Of all items with their length fields; independent of how they are split into blocks. */
+/* The logical size: of all items as text, with length fields. It is equal on all nodes. */
 uint64_t queue_bytes(const struct queue *queue);
 uint64_t queue_blocks(const struct queue *queue); /* what destroying it costs */
 
@@ -47,7 +49,8 @@ void queue_shrink_last(struct queue *queue, bool is_before_last);
 void queue_push_all(struct queue *queue, enum queue_end end, const struct bytes *items,
                     uint32_t count, int64_t limit);
 /* The item at this end; false when empty. */
-bool queue_peek(const struct queue *queue, enum queue_end end, struct bytes *item);
+bool queue_peek(const struct queue *queue, enum queue_end end, struct bytes *item,
+                char scratch[QUEUE_SCRATCH_SIZE]);
 /* Takes away up to `count` items from this end. */
 void queue_drop(struct queue *queue, enum queue_end end, uint64_t count);
 
@@ -62,8 +65,12 @@ struct queue_cursor {
 /* The item at this index from the head; beyond the end for index >= size. Walks from the nearer
  * end. */
 struct queue_cursor queue_seek(const struct queue *queue, uint64_t index);
-/* Requires an item under the cursor. */
-struct bytes queue_cursor_item(const struct queue_cursor *cursor);
+/* These require an item under the cursor. `scratch` needs queue_cursor_scratch_size() bytes, which
+ * is at most QUEUE_SCRATCH_SIZE. */
+struct bytes queue_cursor_item(const struct queue_cursor *cursor, char *scratch);
+size_t queue_cursor_scratch_size(const struct queue_cursor *cursor);
+size_t queue_cursor_size(const struct queue_cursor *cursor);
+bool queue_cursor_equals(const struct queue_cursor *cursor, struct bytes item);
 /* One item further towards this end. */
 void queue_cursor_step(struct queue_cursor *cursor, enum queue_end towards);
 
@@ -82,7 +89,7 @@ const struct queue_block *queue_next_block(const struct queue *queue,
                                            const struct queue_block *block);
 /* Its items, as queue_take_item() takes one after the other off them. */
 struct bytes queue_block_items(const struct queue_block *block);
-struct bytes queue_take_item(struct bytes *items);
+struct bytes queue_take_item(struct bytes *items, char scratch[QUEUE_SCRATCH_SIZE]);
 /* Opens a view of all blocks; NULL ends it. */
 void queue_view(struct queue *queue, struct block_view *view);
 struct block_view *queue_viewed(const struct queue *queue);

@@ -118,10 +118,10 @@ static struct queue_cursor seek(struct command_call *call, const struct queue *q
 
 /* Compares the cursor's item with an argument, and adds the work to *units. */
 static bool is_at(const struct queue_cursor *cursor, struct bytes wanted, uint64_t *units) {
-    struct bytes item = queue_cursor_item(cursor);
-    *units +=
-        2 * COST_STEP + (item.size == wanted.size ? COST_VISIT + cost_of_bytes(item.size) : 0);
-    return bytes_equal(item, wanted);
+    *units += 2 * COST_STEP;
+    if (queue_cursor_size(cursor) != wanted.size) return false;
+    *units += COST_VISIT + cost_of_bytes(wanted.size);
+    return queue_cursor_equals(cursor, wanted);
 }
 
 /* The index as the client wrote it, negative ones from the tail; false beyond the ends. */
@@ -144,8 +144,9 @@ static void run_lindex(struct command_call *call) {
     int64_t index;
     struct queue_cursor cursor;
     if (!command_integer(call, 2, &index)) return;
+    char scratch[QUEUE_SCRATCH_SIZE];
     if (seek_index(call, opened.queue, index, &cursor))
-        reply_bulk(call->reply, queue_cursor_item(&cursor));
+        reply_bulk(call->reply, queue_cursor_item(&cursor, scratch));
     else
         reply_null(call->reply);
 }
@@ -178,7 +179,8 @@ static void run_lrange(struct command_call *call) {
     reply_array(call->reply, range.count);
     struct queue_cursor cursor = seek(call, opened.queue, range.start);
     for (; range.count > 0; range.count--) {
-        reply_bulk(call->reply, queue_cursor_item(&cursor));
+        char scratch[QUEUE_SCRATCH_SIZE];
+        reply_bulk(call->reply, queue_cursor_item(&cursor, scratch));
         queue_cursor_step(&cursor, QUEUE_TAIL);
     }
 }
@@ -428,9 +430,10 @@ static struct block_view *class_viewed_blocks(const void *value) {
 
 static void class_digest_contents(struct content_digest *digest, const void *queue) {
     const struct queue_block *block = NULL;
+    char scratch[QUEUE_SCRATCH_SIZE];
     while ((block = queue_next_block(queue, block)) != NULL)
         for (struct bytes items = queue_block_items(block); items.size > 0;)
-            content_digest_chain(digest, queue_take_item(&items));
+            content_digest_chain(digest, queue_take_item(&items, scratch));
 }
 
 /* list-max-listpack-size is a number of elements, or -1 to -5 for 4 to 64 KiB. */

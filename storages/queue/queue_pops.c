@@ -31,7 +31,8 @@ static void undo_pops(struct command_call *call, const struct opened_queue *open
         queue_seek(opened->queue, end == QUEUE_HEAD ? count - 1 : size - count);
     undo_begin(call, opened, end);
     for (; count > 0; count--) {
-        undo_add(call, queue_cursor_item(&cursor));
+        char scratch[QUEUE_SCRATCH_SIZE];
+        undo_add(call, queue_cursor_item(&cursor, scratch));
         queue_cursor_step(&cursor, end);
     }
 }
@@ -39,10 +40,10 @@ static void undo_pops(struct command_call *call, const struct opened_queue *open
 /* Of the `count` items at this end. Requires 0 < count <= size. */
 static uint64_t bytes_at_end(const struct queue *queue, enum queue_end end, uint64_t count) {
     struct queue_cursor cursor = queue_seek(queue, end == QUEUE_HEAD ? 0 : queue_size(queue) - 1);
-    uint64_t bytes = queue_cursor_item(&cursor).size;
+    uint64_t bytes = queue_cursor_size(&cursor);
     while (--count > 0) {
         queue_cursor_step(&cursor, end == QUEUE_HEAD ? QUEUE_TAIL : QUEUE_HEAD);
-        bytes += queue_cursor_item(&cursor).size;
+        bytes += queue_cursor_size(&cursor);
     }
     return bytes;
 }
@@ -64,7 +65,8 @@ static bool may_pop(struct command_call *call, const struct queue *queue, enum q
 static void pop_one(struct command_call *call, const struct opened_queue *opened,
                     enum queue_end end) {
     struct bytes item;
-    bool found = queue_peek(opened->queue, end, &item);
+    char scratch[QUEUE_SCRATCH_SIZE];
+    bool found = queue_peek(opened->queue, end, &item, scratch);
     CHECK(found);
     reply_bulk(call->reply, item);
     undo_begin(call, opened, end);
@@ -90,7 +92,8 @@ static void pop_many(struct command_call *call, const struct opened_queue *opene
     uint64_t hash = 0;
     struct feeds *feeds = changes_feeds_of(call->storages, call->db, opened->key);
     for (uint64_t i = 0; i < popped; i++) {
-        struct bytes item = queue_cursor_item(&cursor);
+        char scratch[QUEUE_SCRATCH_SIZE];
+        struct bytes item = queue_cursor_item(&cursor, scratch);
         reply_bulk(call->reply, item);
         if (feeds != NULL) feeds_add_element(feeds, (struct feed_element){.old = feed_value(item)});
         if (i + 1 == popped) hash = hash_bytes(item, 0);
@@ -217,7 +220,8 @@ static void move(struct command_call *call, enum queue_end from, enum queue_end 
     if (!queue_open(call, call->args[2], &target)) return;
 
     struct bytes item;
-    bool found = queue_peek(source.queue, from, &item);
+    char scratch[QUEUE_SCRATCH_SIZE];
+    bool found = queue_peek(source.queue, from, &item, scratch);
     CHECK(found);
     /* The copy and the reply take the same memory, one after the other. */
     if (delivery_is_limited(call) ? !delivery_require(call, memory_round_up(item.size + 64), 1)
@@ -238,7 +242,7 @@ static void move(struct command_call *call, enum queue_end from, enum queue_end 
         push_moved(call, &target, to, item);
         queue_drop(source.queue, from, 1);
     }
-    if (queue_peek(target.queue, to, &item)) reply_bulk(call->reply, item);
+    if (queue_peek(target.queue, to, &item, scratch)) reply_bulk(call->reply, item);
     keyspace_changed(call, source.key, pop_event(from), hash_chain(queue_size(source.queue), hash));
     queue_delete_if_empty(call, &source);
     if (call->count > 4) /* LMOVE and BLMOVE */

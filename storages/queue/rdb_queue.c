@@ -25,7 +25,8 @@ static bool block_part(struct rdb_output *output, struct bytes items, uint64_t *
     scratch->size = LISTPACK_HEADER_SIZE;
     uint32_t count = 0;
     for (; items.size > 0; count++) {
-        struct bytes item = queue_take_item(&items);
+        char text[QUEUE_SCRATCH_SIZE];
+        struct bytes item = queue_take_item(&items, text);
         rdb_mix(output, hash_bytes(item, 0));
         struct packed_value value = packed_value_of(item);
         listpack_append(scratch, &value);
@@ -38,7 +39,9 @@ static bool block_part(struct rdb_output *output, struct bytes items, uint64_t *
 }
 
 static void write_block(struct rdb_output *output, const void *block) {
-    struct bytes items = queue_block_items(block), rest = items, first = queue_take_item(&rest);
+    char scratch[QUEUE_SCRATCH_SIZE];
+    struct bytes items = queue_block_items(block), rest = items;
+    struct bytes first = queue_take_item(&rest, scratch);
     if (first.size < PLAIN_MIN) {
         rdb_put_part(output, block_part, items, &(uint64_t){0});
         return;
@@ -62,11 +65,7 @@ static bool write(struct rdb_output *output, const void *queue, struct rdb_walk 
 
 /* Where blocks end depends on what was pushed and popped, and changes when a snapshot is loaded. */
 static void *recut(const void *queue, const struct storages_settings *settings) {
-    struct queue *copy = queue_create();
-    for (struct queue_cursor at = queue_seek(queue, 0); at.block != NULL;
-         queue_cursor_step(&at, QUEUE_TAIL))
-        queue_push(copy, QUEUE_TAIL, queue_cursor_item(&at), settings->list_max_listpack_size);
-    return copy;
+    return queue_recut(queue, settings->list_max_listpack_size);
 }
 
 /* --- item by item ----------------------------------------------------------------------------- */

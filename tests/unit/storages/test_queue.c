@@ -32,28 +32,50 @@ static void model_remove(struct model *model, uint32_t at, uint32_t count) {
     model->size -= count;
 }
 
+static bool is_under(const struct queue_cursor *cursor, struct bytes item) {
+    char *scratch = memory_allocate(queue_cursor_scratch_size(cursor));
+    bool is_equal = bytes_equal(queue_cursor_item(cursor, scratch), item);
+    memory_release(scratch);
+    return is_equal && queue_cursor_equals(cursor, item);
+}
+
+/* The formula is replicated behavior. */
+static uint64_t logical_size(struct bytes item) {
+    return item.size + (item.size < 255 ? 2 : 10);
+}
+
 static void expect_equal(const struct queue *queue, const struct model *model) {
     queue_check(queue);
     cr_assert_eq(queue_size(queue), model->size);
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < model->size; i++)
+        bytes += logical_size(model->items[i]);
+    cr_assert_eq(queue_bytes(queue), bytes);
     struct queue_cursor cursor = queue_seek(queue, 0);
     for (uint32_t i = 0; i < model->size; i++, queue_cursor_step(&cursor, QUEUE_TAIL))
-        cr_assert(bytes_equal(queue_cursor_item(&cursor), model->items[i]), "index %u", i);
+        cr_assert(is_under(&cursor, model->items[i]), "index %u", i);
     cr_assert_null(cursor.block);
     if (model->size == 0) return;
     cursor = queue_seek(queue, model->size - 1);
     for (uint32_t i = model->size; i-- > 0; queue_cursor_step(&cursor, QUEUE_HEAD))
-        cr_assert(bytes_equal(queue_cursor_item(&cursor), model->items[i]), "back to %u", i);
+        cr_assert(is_under(&cursor, model->items[i]), "back to %u", i);
     cr_assert_null(cursor.block);
 }
 
-/* Mostly short; around the steps of the size encoding; now and then larger than a block. */
+/* Mostly short; numbers, and texts that almost are; around the steps of the size encoding; now and
+ * then larger than a block. */
 static struct bytes random_item(struct random *random, char scratch[ITEM_MAX]) {
     static const uint32_t bounds[] = {4, 20, 20, 20, 60, 253, 257, 300, 3000, ITEM_MAX};
     uint64_t kind = random_below(random, 200);
     uint32_t bound = bounds[kind < COUNT_OF(bounds) ? kind : kind % 5];
     size_t size = random_below(random, bound);
     if (kind == 150) size = 253 + random_below(random, 4);
+    if (kind == 151) size = 224 + random_below(random, 4);
     memset(scratch, 'a' + (int)random_below(random, 26), size);
+    if (size > 24 || random_below(random, 2) == 0) return bytes_of(scratch, size);
+    for (size_t i = 0; i < size; i++)
+        scratch[i] =
+            (char)(kind < 100 ? '0' + random_below(random, 10) : ',' + random_below(random, 18));
     return bytes_of(scratch, size);
 }
 
@@ -86,7 +108,7 @@ static void step_at_ends(struct queue *queue, struct model *model, struct random
         model_insert(model, end == QUEUE_HEAD ? 0 : model->size, item);
         return;
     }
-    cr_assert_eq(queue_peek(queue, end, &item), model->size > 0);
+    cr_assert_eq(queue_peek(queue, end, &item, scratch), model->size > 0);
     if (model->size == 0) return;
     cr_assert(bytes_equal(item, model->items[end == QUEUE_HEAD ? 0 : model->size - 1]));
     uint32_t count = random_below(random, 50) == 0 ? (uint32_t)random_below(random, 60) : 1;
@@ -101,7 +123,7 @@ static void step_in_the_middle(struct queue *queue, struct model *model, struct 
     if (model->size == 0 || model->size + 1 >= MODEL_MAX) return;
     uint32_t at = (uint32_t)random_below(random, model->size);
     struct queue_cursor cursor = queue_seek(queue, at);
-    cr_assert(bytes_equal(queue_cursor_item(&cursor), model->items[at]));
+    cr_assert(is_under(&cursor, model->items[at]));
     struct bytes item = random_item(random, scratch);
     switch (random_below(random, 5)) {
     case 0:
@@ -121,13 +143,13 @@ static void step_in_the_middle(struct queue *queue, struct model *model, struct 
         queue_remove(queue, &cursor, QUEUE_TAIL);
         model_remove(model, at, 1);
         cr_assert_eq(cursor.block == NULL, at == model->size);
-        if (at < model->size) cr_assert(bytes_equal(queue_cursor_item(&cursor), model->items[at]));
+        if (at < model->size) cr_assert(is_under(&cursor, model->items[at]));
         break;
     default:
         queue_remove(queue, &cursor, QUEUE_HEAD);
         model_remove(model, at, 1);
         cr_assert_eq(cursor.block == NULL, at == 0);
-        if (at > 0) cr_assert(bytes_equal(queue_cursor_item(&cursor), model->items[at - 1]));
+        if (at > 0) cr_assert(is_under(&cursor, model->items[at - 1]));
         break;
     }
 }
@@ -146,7 +168,9 @@ static void run_random(uint64_t seed, int64_t limit, uint32_t middle_percent) {
         queue_check(queue);
         if (step % 200 == 0) expect_equal(queue, &model);
     }
-    struct queue *copy = queue_copy(queue);
+    struct queue *copy = queue_copy(queue), *recut = queue_recut(queue, limit);
+    expect_equal(recut, &model);
+    queue_destroy(recut);
     expect_equal(queue, &model);
     queue_destroy(queue);
     expect_equal(copy, &model);
@@ -159,6 +183,48 @@ Test(queue, equals_an_array_at_every_limit) {
     for (size_t i = 0; i < COUNT_OF(limits); i++) {
         run_random(i + 1, limits[i], 0);
         run_random(i + 101, limits[i], 40);
+    }
+}
+
+Test(queue, keeps_every_byte_at_every_place_of_a_number) {
+    struct queue *queue = queue_create();
+    for (size_t size = 1; size <= 21; size++) {
+        for (size_t at = 0; at < size * 256; at++) {
+            char number[] = "123456789012345678901";
+            number[at / 256] = (char)at;
+            queue_push(queue, QUEUE_TAIL, bytes_of(number, size), -2);
+            struct queue_cursor cursor = queue_seek(queue, 0);
+            bool is_kept = is_under(&cursor, bytes_of(number, size));
+            number[at / 256] ^= 1;
+            if (!is_kept || queue_cursor_equals(&cursor, bytes_of(number, size)))
+                cr_assert_fail("%zu bytes, with %zu at %zu", size, at % 256, at / 256);
+            queue_drop(queue, QUEUE_HEAD, 1);
+        }
+    }
+    cr_expect_eq(queue_bytes(queue), 0);
+    queue_destroy(queue);
+}
+
+/* The largest blocks have the most items, and the most logical bytes. */
+Test(queue, stores_numbers_compactly_and_recuts_them_as_text) {
+    enum { COUNT = 100000, BLOCK_BYTES = 65500 };
+    static const struct {
+        size_t size, stored;
+    } cases[] = {{1, 2}, {2, 2}, {3, 4}, {6, 5}, {13, 9}, {20, 12}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct bytes number = bytes_of("12345678901234567890", cases[i].size);
+        struct queue *queue = queue_create();
+        for (int n = 0; n < COUNT; n++)
+            queue_push(queue, QUEUE_TAIL, number, -5);
+        queue_check(queue);
+        cr_expect_eq(queue_bytes(queue), COUNT * logical_size(number));
+        cr_expect_leq(queue_memory(queue), COUNT * cases[i].stored + 70000);
+        struct queue *recut = queue_recut(queue, -5);
+        queue_check(recut);
+        cr_expect_eq(queue_block_items(queue_next_block(recut, NULL)).size,
+                     BLOCK_BYTES / logical_size(number) * cases[i].stored);
+        queue_destroy(recut);
+        queue_destroy(queue);
     }
 }
 

@@ -49,26 +49,44 @@ void hyperloglog_outdate_count(char *value) {
 
 /* --- elements -------------------------------------------------------------------------------- */
 
+/* The register of an element, and the value that it has at least once the element is added. */
+struct mark {
+    uint32_t index;
+    uint8_t value;
+};
+
+static struct mark mark_of(struct bytes element) {
+    uint64_t hash = murmur_64a(element, 0xadc83b19u);             /* Redis's seed */
+    uint64_t row = hash >> INDEX_BITS | UINT64_C(1) << HASH_BITS; /* it ends somewhere */
+    return (struct mark){hash & (HYPERLOGLOG_REGISTERS - 1), (uint8_t)(__builtin_ctzll(row) + 1)};
+}
+
 enum hyperloglog_outcome hyperloglog_add(struct buffer *value, struct bytes element,
                                          uint64_t sparse_size_max) {
-    uint64_t hash = murmur_64a(element, 0xadc83b19u); /* Redis's seed */
-    uint32_t index = hash & (HYPERLOGLOG_REGISTERS - 1);
-    uint64_t row = hash >> INDEX_BITS | UINT64_C(1) << HASH_BITS; /* it ends somewhere */
-    uint8_t length = (uint8_t)(__builtin_ctzll(row) + 1);
-    return hyperloglog_raise(value, index, length, sparse_size_max);
+    struct mark mark = mark_of(element);
+    return hyperloglog_raise(value, mark.index, mark.value, sparse_size_max);
 }
 
 /* --- dense registers ------------------------------------------------------------------------- */
 
+/* The last register ends with the last byte, so a pair of bytes ends with a register's last bit. */
+static unsigned dense_last_bit(uint32_t index) {
+    return HEAD_SIZE * 8 + index * REGISTER_BITS + REGISTER_BITS - 1;
+}
+
+static unsigned dense_shift(uint32_t index) {
+    return dense_last_bit(index) % 8 + 9 - REGISTER_BITS;
+}
+
+static unsigned dense_get(const char *value, uint32_t index) {
+    return load_u16(value + dense_last_bit(index) / 8 - 1) >> dense_shift(index) & REGISTER_MAX;
+}
+
 static bool dense_raise(char *value, uint32_t index, uint8_t to) {
-    uint8_t *at = (uint8_t *)value + HEAD_SIZE + index * REGISTER_BITS / 8;
-    unsigned shift = index * REGISTER_BITS % 8;
-    bool in_two = shift + REGISTER_BITS > 8;
-    unsigned both = at[0] | (in_two ? (unsigned)at[1] << 8 : 0);
-    if ((both >> shift & REGISTER_MAX) >= to) return false;
-    both = (both & ~((unsigned)REGISTER_MAX << shift)) | (unsigned)to << shift;
-    at[0] = (uint8_t)both;
-    if (in_two) at[1] = (uint8_t)(both >> 8);
+    unsigned old = dense_get(value, index);
+    if (old >= to) return false;
+    char *at = value + dense_last_bit(index) / 8 - 1;
+    store_u16(at, (uint16_t)(load_u16(at) + ((to - old) << dense_shift(index))));
     return true;
 }
 
@@ -99,6 +117,74 @@ static inline struct run read_run(struct bytes value, size_t at) {
     if ((first & 0x40) == 0) return (struct run){0, (first & 0x3f) + 1, 1};
     if (at + 1 == value.size) return (struct run){0, 0, 1};
     return (struct run){0, ((first & 0x3f) << 8 | (uint8_t)value.data[at + 1]) + 1, 2};
+}
+
+/* The runs that lie wholly in eight bytes, the first of which begins a run. */
+struct stretch {
+    uint32_t length;    /* registers */
+    unsigned size;      /* 7 or 8 bytes */
+    unsigned last_size; /* of the last run */
+};
+
+/* The masks are 0xff in each byte that they select. */
+static inline struct stretch read_stretch(uint64_t word) {
+    const uint64_t ones = 0x0101010101010101u, even = 0x00ff00ff00ff00ffu;
+    /* In a row of bytes 01nnnnnn, every other one begins a run of two bytes. The addition carries
+     * through the rows that begin at an odd position, and so tells them from the others. */
+    uint64_t like_long = (word >> 6 & ~word >> 7 & ones) * 0xff, follows = like_long << 8;
+    uint64_t even_rows = (like_long & ~follows & ones & ~even) + like_long;
+    uint64_t seconds = (even ^ even_rows << 8) & follows;
+    uint64_t longs = like_long & ~seconds;
+    uint64_t cut_off = longs & UINT64_C(0xff) << 56;
+    uint64_t firsts = ~seconds & ~cut_off, values = (word >> 7 & ones) * 0xff;
+
+    uint64_t low_bits = seconds | (firsts & ~longs & (0x03 * ones | (~values & 0x3f * ones)));
+    uint64_t low = (word & low_bits) + (firsts & ones),
+             high = word & longs & ~cut_off & 0x3f * ones;
+    uint64_t length = ((low & even) + (low >> 8 & even)) * (ones & even) >> 48;
+    unsigned size = cut_off != 0 ? 7 : 8;
+    return (struct stretch){(uint32_t)(length + (high * ones >> 56 << 8)), size,
+                            1 + (seconds >> 8 * (size - 1) & 1)};
+}
+
+/* A run, where it is, and the place of the one before it. */
+struct found_run {
+    struct run run;
+    size_t at; /* at least the value's size if no run has the register */
+    uint32_t first;
+    struct hyperloglog_place before;
+};
+
+/* Searches from a place that is not behind the register. */
+static struct found_run find_run(struct bytes value, struct hyperloglog_place from,
+                                 uint32_t index) {
+    size_t at = HEAD_SIZE + from.offset;
+    uint32_t first = from.first;
+    unsigned last_size = 0;
+    while (at + 8 <= value.size) {
+        struct stretch stretch = read_stretch(load_u64(value.data + at));
+        if (index < first + stretch.length) break;
+        at += stretch.size;
+        first += stretch.length;
+        last_size = stretch.last_size;
+    }
+    at -= last_size;
+    if (last_size > 0) first -= read_run(value, at).length;
+
+    struct run run = {0};
+    for (; at < value.size; at += run.size, first += run.length) {
+        run = read_run(value, at);
+        if (index < first + run.length) break;
+        from = (struct hyperloglog_place){at - HEAD_SIZE, first};
+    }
+    return (struct found_run){run, at, first, from};
+}
+
+bool hyperloglog_covers(struct bytes value, struct bytes element) {
+    struct mark mark = mark_of(element);
+    if (!hyperloglog_is_sparse(value)) return dense_get(value.data, mark.index) >= mark.value;
+    struct found_run found = find_run(value, (struct hyperloglog_place){0}, mark.index);
+    return found.at < value.size && found.run.value >= mark.value;
 }
 
 static size_t write_run(char *at, unsigned value, uint32_t length) {
@@ -201,29 +287,22 @@ enum hyperloglog_outcome hyperloglog_raise_from(struct buffer *value,
     if (place->offset > 0 &&
         index < place->first + read_run(bytes, HEAD_SIZE + place->offset).length)
         *place = (struct hyperloglog_place){0};
-    struct hyperloglog_place before = *place;
-    size_t at = HEAD_SIZE + before.offset;
-    uint32_t first = before.first; /* register of the run */
-    struct run run = {0};
-    for (; at < bytes.size; at += run.size, first += run.length) {
-        run = read_run(bytes, at);
-        if (index < first + run.length) break;
-        before = (struct hyperloglog_place){at - HEAD_SIZE, first};
-    }
-    *place = before;
-    if (at >= bytes.size) return HYPERLOGLOG_CORRUPT;
+    struct found_run found = find_run(bytes, *place, index);
+    struct run run = found.run;
+    *place = found.before;
+    if (found.at >= bytes.size) return HYPERLOGLOG_CORRUPT;
     if (run.value >= to) return HYPERLOGLOG_SAME;
 
     char runs[5];
     size_t size = 0;
-    uint32_t behind = first + run.length - index - 1;
-    if (index > first) size += write_run(runs, run.value, index - first);
+    uint32_t behind = found.first + run.length - index - 1;
+    if (index > found.first) size += write_run(runs, run.value, index - found.first);
     size += write_run(runs + size, to, 1);
     if (behind > 0) size += write_run(runs + size, run.value, behind);
     if (size > run.size && bytes.size + size - run.size > sparse_size_max)
         return raise_as_dense(value, index, to);
-    replace_run(value, at, run.size, runs, size);
-    join_runs(value, HEAD_SIZE + before.offset);
+    replace_run(value, found.at, run.size, runs, size);
+    join_runs(value, HEAD_SIZE + found.before.offset);
     hyperloglog_outdate_count(value->data);
     return HYPERLOGLOG_CHANGED;
 }

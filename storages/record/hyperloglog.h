@@ -43,6 +43,8 @@ enum hyperloglog_outcome { HYPERLOGLOG_SAME, HYPERLOGLOG_CHANGED, HYPERLOGLOG_CO
 /* A sparse value that would have more than `sparse_size_max` bytes by it becomes dense. */
 enum hyperloglog_outcome hyperloglog_add(struct buffer *value, struct bytes element,
                                          uint64_t sparse_size_max) MUST_USE;
+/* Whether hyperloglog_add() would return HYPERLOGLOG_SAME. */
+bool hyperloglog_covers(struct bytes value, struct bytes element);
 /* Gives a register this value, 1 to 63, unless it has a higher one. */
 enum hyperloglog_outcome hyperloglog_raise(struct buffer *value, uint32_t index, uint8_t to,
                                            uint64_t sparse_size_max) MUST_USE;

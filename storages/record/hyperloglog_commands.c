@@ -11,6 +11,7 @@
 #include "storages/core/keyspace/storages.h"
 #include "storages/core/keyspace/whole_databases.h"
 #include "storages/core/keyspace/work.h"
+#include "storages/core/trials/no_ops.h"
 #include "storages/record/hyperloglog.h"
 #include "storages/record/record.h"
 
@@ -82,7 +83,25 @@ static uint64_t cost_of_raising(const struct edited *edited) {
     return hyperloglog_is_sparse(buffer_bytes(&edited->value)) ? edited->value.size / 3 : 2;
 }
 
+/* Even an element that is not new changes the encoding of a value that SET has stored. */
+static enum read_odds pfadd_likely_reads(const struct command_trial *trial) {
+    const struct item *item = trial_live_item(trial);
+    if (item == NULL || item_type_of(item) != ITEM_RECORD ||
+        (item->flags & (ITEM_RAW | ITEM_INTEGER)) != ITEM_RAW)
+        return READS_UNLIKELY;
+    struct bytes value = item_text(item);
+    bool is_covered = hyperloglog_is_one(value);
+    for (uint32_t i = 2; i < trial->count && is_covered; i++)
+        is_covered = hyperloglog_covers(value, trial->args[i]);
+    return is_covered ? READS_NOW : READS_UNLIKELY;
+}
+
 static void run_pfadd(struct command_call *call) {
+    if (call->is_trial) { /* The lookup counts as a use of the key. */
+        call->has_failed = keyspace_find(call, call->args[1]) == NULL;
+        reply_integer(call->reply, 0);
+        return;
+    }
     struct edited edited;
     if (!edit_begin(call, call->args[1], &edited)) return;
     bool is_changed = edited.item == NULL;
@@ -136,6 +155,17 @@ static void store_union(struct command_call *call, struct edited *edited,
     work_add(call->storages, raised * cost_of_raising(edited));
 }
 
+/* The first register from this one on that is not 0, or HYPERLOGLOG_REGISTERS. */
+static uint32_t next_raised(const uint8_t registers[HYPERLOGLOG_REGISTERS], uint32_t index) {
+    for (; index + 8 <= HYPERLOGLOG_REGISTERS; index += 8) {
+        uint64_t word = load_u64(registers + index);
+        if (word != 0) return index + (uint32_t)__builtin_ctzll(word) / 8;
+    }
+    while (index < HYPERLOGLOG_REGISTERS && registers[index] == 0)
+        index++;
+    return index;
+}
+
 static void run_pfmerge(struct command_call *call) {
     uint8_t registers[HYPERLOGLOG_REGISTERS];
     struct edited edited;
@@ -145,8 +175,8 @@ static void run_pfmerge(struct command_call *call) {
     bool is_sound = true;
     struct hyperloglog_place place = {0};
     if (is_dense) store_union(call, &edited, registers);
-    for (uint32_t i = 0; i < HYPERLOGLOG_REGISTERS && !is_dense; i++) {
-        if (registers[i] == 0) continue;
+    for (uint32_t i = 0; !is_dense && (i = next_raised(registers, i)) < HYPERLOGLOG_REGISTERS;
+         i++) {
         work_add(call->storages, cost_of_raising(&edited));
         is_sound &= hyperloglog_raise_from(&edited.value, &place, i, registers[i],
                                            sparse_size_max(call)) != HYPERLOGLOG_CORRUPT;
@@ -309,6 +339,7 @@ static const struct command commands[] = {
     {.id = 30,
      .name = "pfadd",
      .run = run_pfadd,
+     .likely_reads = pfadd_likely_reads,
      .growth = GROWTH_FIXED,
      .arity = -2,
      .place = COMMAND_LOG,

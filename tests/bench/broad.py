@@ -25,6 +25,7 @@ from repeating import REPEAT
 HAMOK = "Hamok"
 LIMIT = 1.3
 RUN_CPU_S, FIRST_ROUNDS = 0.025, 3
+CONNECTIONS_SETTLING_S = 12  # All servers shrink the buffers of an idle connection, within several seconds.
 # The replies of a command that found no key, field or entry, or whose condition was false.
 EMPTY_REPLIES = (None, 0, [], [None], [0], [-1], [-2])
 # Creating the data would otherwise start a snapshot or a rewrite during the next run.
@@ -192,17 +193,27 @@ def settled_rss_bytes(cluster):
     return cluster.nodes[0].rss_bytes()
 
 
+def open_connections(stack, node, data):
+    for _ in range(data.requests):
+        connection = stack.enter_context(node.connect())
+        if data.request:
+            connection.call(*data.request.split())
+
+
 def measure_memory(options, data, settling_s):
     """The growth of new servers. Writes to a single key first fill the buffers that do not depend on the data."""
-    with started(options) as everyone:
+    with started(options) as everyone, contextlib.ExitStack() as stack:
         clusters, empty = {name: everyone[name] for name in (HAMOK, *data.peers)}, {}
         for name, cluster in clusters.items():
             send(options, cluster.nodes[0], "repeat", f"SET key {1024 * 'v'}; DEL key", 8192, 4, 64, 1)
             empty[name] = settled_rss_bytes(cluster)
+            if data.is_connections:
+                open_connections(stack, cluster.nodes[0], data)
+                continue
             send(options, cluster.nodes[0], "fill", data.request, data.requests, 4, 16 if data.elements > 10 else 128,
                  data.requests)
             expect("DBSIZE", cluster.nodes[0].ask("DBSIZE"), data.keys)
-        time.sleep(settling_s)
+        time.sleep(CONNECTIONS_SETTLING_S if data.is_connections else settling_s)
         return result_of(data, {name: [(settled_rss_bytes(cluster) - empty[name]) / (data.keys * data.elements)]
                                 for name, cluster in clusters.items()})
 
@@ -231,7 +242,7 @@ def measure_rows(options, report, rows):
 def memory_table(results):
     kinds = {}
     for result in results:
-        if isinstance(result.row, Data):
+        if isinstance(result.row, Data) and not result.row.is_connections:
             kinds.setdefault(result.row.kind, {})[result.row.elements] = f"{result.ours:.0f} ({result.ratio:.2f})"
     return [[kind.capitalize().replace("ttl", "TTL"), *(cells.get(size, "") for size in KEY_COUNTS)]
             for kind, cells in kinds.items()]

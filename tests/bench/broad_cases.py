@@ -47,13 +47,17 @@ class Data(NamedTuple):
     requests: int
     peers: tuple = (REDIS, VALKEY)
     reason: str = ""
+    is_connections: bool = False  # Each request has a connection of its own instead, which stays open.
 
     @property
     def name(self):
+        if self.is_connections:
+            return f"Memory of {self.kind}"
         return f"Memory of {self.kind}, {self.elements:,} element{'s' * (self.elements > 1)}"
 
 
 VALUE, KIB, LARGE = "v" * 32, "v" * 1024, "v" * 65536
+HUGE = (("256 KiB", 4 * LARGE, Load(4, 4)), ("2 MiB", 32 * LARGE, Load(4, 1)))
 DIGEST = "05c891635620db97"  # of VALUE
 FAR_S = 4_000_000_000  # a Unix time
 SYNC = "Hamok syncs before it replies, and the peers once a second"
@@ -93,6 +97,7 @@ STRINGS = [
       for command, request in (("GET", "GET key:#"), ("SET", "SET key:# {}"))
       for size, value, count, load in (("32 bytes", VALUE, NUMBERS, PIPELINED), ("1 KiB", KIB, 1000, PIPELINED),
                                        ("64 KiB", LARGE, 10, HEAVY))),
+    *(Case(f"SET, {size}", f"SET key:# {value}", load=load, numbers=10, reason=SYNC) for size, value, load in HUGE),
     Case("GET, no pipeline", "GET key:#", strings(), UNPIPELINED),
     Case("GET, one client", "GET key:#", strings(), LONE),
     Case("GET, missing key", "GET missing:#", may_be_empty=True),
@@ -178,6 +183,11 @@ LISTS = [
     *sized("LPUSH and BRPOP", "LPUSH key item:#; BRPOP key 1", RPUSH),
     *sized("LPUSH and LTRIM", "LPUSH key item:#; LTRIM key 0 99", RPUSH, (100,)),
     Case("RPUSH and LPOP, 1 KiB", f"RPUSH key {KIB}; LPOP key", ((100, f"RPUSH key {KIB}"),)),
+    *(Case(f"RPUSH and LTRIM, {size}", f"RPUSH key {value}; LTRIM key -10 -1", load=load, reason=SYNC)
+      for size, value, load in (("64 KiB", LARGE, HEAVY), *HUGE)),
+    Case("RPUSH and LPOP of 100 integers", f"RPUSH key {numbered('1700000000{:03d}', 100)}; LPOP key 100", load=HEAVY),
+    *(Case(f"{name}, 1,000 integers", request, ((1000, "RPUSH key 1#"),), HEAVY, 1000, may_be_empty=True)
+      for name, request in (("LRANGE", "LRANGE key 0 -1"), ("LPOS", "LPOS key 1#"))),
     Case("RPUSH and LPOP of 100", f"RPUSH key {numbered('item:{}', 100)}; LPOP key 100", ((NUMBERS, RPUSH),), HEAVY),
     *sized("LMOVE", "LMOVE key key LEFT RIGHT", RPUSH),
     *sized("LINDEX", "LINDEX key 5", RPUSH),
@@ -270,14 +280,15 @@ OTHER_TYPES = [
     *(Case(f"{name}, {size}", request, bitmaps(count), load)
       for name, request in (("BITCOUNT", "BITCOUNT a"), ("BITPOS", "BITPOS last 1"), ("BITOP", "BITOP AND result a b"))
       for size, count, load in (("1 KiB", 1024, PIPELINED), ("1 MiB", 1 << 20, HEAVY))),
-    *(Case(f"{name}, {form}", request, counters(count), load, numbers, may_be_empty=name == "PFADD",
-           reason=add_reason if "PFADD" in name else SYNC if "PFMERGE" in name else "")
-      for form, count, numbers, add_reason in (("sparse", 100, 100, "Hamok also syncs a PFADD that changes nothing"),
-                                               ("dense", NUMBERS, 10**11, SYNC))
+    *(Case(f"{name}, {form}", request, counters(count), load, numbers, may_be_empty=name.startswith("PFADD"))
+      for form, count, numbers in (("sparse", 100, 100), ("sparse and full", 1000, 500), ("dense", NUMBERS, 10**11))
       for name, request, load in (("PFADD", "PFADD key:0 #", PIPELINED), ("PFCOUNT", "PFCOUNT key:0", PIPELINED),
+                                  ("PFADD without a pipeline", "PFADD key:0 #", UNPIPELINED),
                                   ("PFADD and PFCOUNT", "PFADD key:0 #; PFCOUNT key:0", HEAVY),
                                   ("PFCOUNT of 7 keys", f"PFCOUNT {SEVEN}", HEAVY),
+                                  ("PFMERGE of 2 keys", "PFMERGE result key:0 key:1", HEAVY),
                                   ("PFMERGE of 7 keys", f"PFMERGE result {SEVEN}", HEAVY))),
+    Case("PFADD, new keys", "PFADD key:# @ @ @", numbers=10**11),
     Case("GEOADD and ZREM", "GEOADD key 13.36 38.11 new:#; ZREM key new:#", PLACES),
     Case("GEOPOS", "GEOPOS key p:#", PLACES,
          reason="The C library prints Redis 7.0's 17 decimals, and Redis 8 prints fewer"),
@@ -374,10 +385,14 @@ MEMORY = [
     *collection("hashes with 100-byte values", "HSET {key} {elements}", "f:{} " + "v" * 100,
                 reason="A long value needs a table, which takes over 200 bytes even for one field"),
     *collection("lists", "RPUSH {key} {elements}", "i:{}"),
-    *collection("lists of integers", "RPUSH {key} {elements}", "{}", reason="Lists store integers as text"),
+    *collection("lists of integers", "RPUSH {key} {elements}", "{}"),
+    *(Data(f"lists of {size}-digit integers", 100, 10_000, "RPUSH key:#" + 100 * f" {size * '7'}", 10_000)
+      for size in (2, 6, 9)),
     *collection("sets", "SADD {key} {elements}", "m:{}"),
     *collection("sets of integers", "SADD {key} {elements}", "{}"),
     *collection("sorted sets", "ZADD {key} {elements}", "{} m:{}"),
     *(Data("streams", size, keys, "; ".join(min(size, 100) * [f"XADD key{':#' * (keys > 1)} * field valu@"]),
            keys if keys > 1 else size // 100) for size, keys in KEY_COUNTS.items()),
+    *(Data(f"idle connections{name}", 1, 5000, request, 5000, is_connections=True)
+      for name, request in (("", ""), (" after a command", "GET key"), (" after a write", f"SET key {VALUE}"))),
 ]

@@ -53,14 +53,18 @@ enum read_odds no_op_without_source(const struct command_trial *trial) {
     return find(trial, 1) == NULL ? READS_NOW : READS_UNLIKELY;
 }
 
-enum read_odds no_op_with_key(const struct command_trial *trial) {
+const struct item *trial_live_item(const struct command_trial *trial) {
     const struct item *item = find(trial, 1);
     bool is_live =
         item != NULL && !keyspace_has_expired(trial->storages, item) && !is_due(trial, item);
     /* A hash ends with its last field. */
     if (is_live && item_type_of(item) != ITEM_RECORD)
         is_live = field_schedule_next_ms(trial->storages) > trial->present_ms;
-    return is_live ? READS_NOW : READS_UNLIKELY;
+    return is_live ? item : NULL;
+}
+
+enum read_odds no_op_with_key(const struct command_trial *trial) {
+    return trial_live_item(trial) != NULL ? READS_NOW : READS_UNLIKELY;
 }
 
 enum read_odds no_op_set_nx(const struct command_trial *trial) {

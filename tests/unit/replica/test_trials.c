@@ -79,6 +79,35 @@ Test(trials, only_commands_that_change_nothing_skip_the_log, .init = begin, .fin
     }
 }
 
+Test(trials, pfadd_skips_the_log_unless_it_changes_the_value, .init = begin, .fini = end) {
+    static const struct {
+        const char *commands, *replies;
+        bool is_logged;
+    } cases[] = {
+        {"PFADD h\r\n", ":1\r\n", true},
+        {"PFADD h\r\n", ":0\r\n", false},
+        {"PFADD h a b\r\n", ":1\r\n", true},
+        {"PFADD h b a\r\n", ":0\r\n", false},
+        {"PFADD h a c b\r\n", ":1\r\n", true},
+        {"PFDEBUG TODENSE h\r\n", ":1\r\n", true},
+        {"PFADD h a b c\r\n", ":0\r\n", false},
+        {"PFADD h d\r\n", ":1\r\n", true},
+        {"DEL h\r\nPFADD h a\r\n", ":1\r\n:1\r\n", true},
+        {"SET h \"HYLL\\x01...........\\x7f\\xff\"\r\n", "+OK\r\n", true},
+        {"PFADD h\r\nOBJECT ENCODING h\r\n", ":0\r\n$3\r\nraw\r\n", true},
+        {"SET h 1\r\n", "+OK\r\n", true},
+        {"PFADD h\r\n", "-WRONGTYPE Key is not a valid HyperLogLog string value.\r\n", true},
+        {"DEL h\r\n", ":1\r\n", true},
+    };
+    for (uint32_t node = 1; node <= 3; node++) {
+        struct box_client *client = replica_box_client(&box, node);
+        for (size_t i = 0; i < COUNT_OF(cases); i++)
+            cr_expect_eq(logs(client, cases[i].commands, cases[i].replies), cases[i].is_logged,
+                         "node %u: row %zu", node, i);
+        box_client_close(&box, client);
+    }
+}
+
 Test(trials, a_follower_that_lags_logs_what_only_seemed_to_change_nothing, .init = begin,
      .fini = end) {
     uint32_t follower = leader % 3 + 1;
@@ -104,6 +133,8 @@ Test(trials, commands_of_two_connections_keep_their_order, .init = begin, .fini 
         {"FLUSHALL\r\n", "+OK\r\n", "SET k 3 NX\r\n", "+OK\r\n"},
         {"RPUSH a x\r\n", ":1\r\n", "RPOPLPUSH a b\r\n", "$1\r\nx\r\n"},
         {"RPOPLPUSH b c\r\n", "$1\r\nx\r\n", "RPOPLPUSH c d\r\n", "$1\r\nx\r\n"},
+        {"PFADD h a\r\n", ":1\r\n", "PFADD h a\r\n", ":0\r\n"},
+        {"DEL h\r\n", ":1\r\n", "PFADD h a\r\n", ":1\r\n"},
         {"RPUSH e y\r\n", ":1\r\n", "LPOP e\r\n", "$1\r\ny\r\n"},
     };
     for (uint32_t node = 1; node <= 3; node++) {

@@ -158,6 +158,48 @@ Test(hyperloglog, keeps_the_registers_in_both_forms) {
         raise_at_random(seed);
 }
 
+/* The search reads eight bytes at once. A run's second byte may look like any first byte. */
+Test(hyperloglog, finds_registers_among_any_runs) {
+    struct random random;
+    random_init(&random, 1);
+    for (unsigned round = 0; round < 300; round++) {
+        struct buffer value = {0};
+        buffer_append(&value, "HYLL\1...........", 16);
+        for (uint32_t left = REGISTERS; left > 0;) {
+            uint64_t kind = random_below(&random, 2 + round % 8);
+            uint32_t most = kind == 0 ? (round % 3 == 0 ? 600 : 140) : kind % 2 == 0 ? 64 : 4;
+            uint32_t length = 1 + (uint32_t)random_below(&random, most < left ? most : left);
+            if (kind == 0) buffer_append_byte(&value, (char)(0x40 | (length - 1) >> 8));
+            uint64_t bits = kind % 2 == 0 ? 0 : 0x80 | random_below(&random, 32) << 2;
+            buffer_append_byte(&value, (char)(bits | (length - 1)));
+            left -= length;
+        }
+        uint8_t registers[REGISTERS] = {0};
+        cr_assert(hyperloglog_merge(&record_kernels_baseline, registers, buffer_bytes(&value)));
+        for (unsigned step = 0; step < 50; step++) {
+            uint32_t index = (uint32_t)random_below(&random, REGISTERS);
+            if (registers[index] < 32) registers[index]++;
+            (void)!hyperloglog_raise(&value, index, registers[index], UINT64_MAX);
+        }
+        expect_registers(&value, registers);
+        buffer_clear(&value);
+    }
+}
+
+Test(hyperloglog, knows_whether_an_element_would_change_it) {
+    struct buffer value = {0};
+    hyperloglog_begin(&value);
+    unsigned wrong = 0;
+    for (uint64_t element = 0; element < 50000; element++) {
+        struct bytes bytes = bytes_of(&element, sizeof(element));
+        bool is_covered = hyperloglog_covers(buffer_bytes(&value), bytes);
+        wrong += is_covered != (hyperloglog_add(&value, bytes, 3000) == HYPERLOGLOG_SAME);
+        wrong += !hyperloglog_covers(buffer_bytes(&value), bytes);
+    }
+    cr_expect_eq(wrong, 0);
+    buffer_clear(&value);
+}
+
 /* Estimates that redis-server gave for e0, e1, … */
 Test(hyperloglog, estimates_what_redis_does) {
     static const struct {

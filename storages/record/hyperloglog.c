@@ -91,7 +91,7 @@ static bool dense_raise(char *value, uint32_t index, uint8_t to) {
 }
 
 static void raise_to(uint8_t *reg, unsigned to) {
-    if (to > *reg) *reg = (uint8_t)to;
+    *reg = to > *reg ? (uint8_t)to : *reg;
 }
 
 void hyperloglog_store_dense(const struct record_kernels *kernels, struct buffer *value,
@@ -210,8 +210,17 @@ void hyperloglog_begin(struct buffer *value) {
 static bool sparse_merge(uint8_t registers[HYPERLOGLOG_REGISTERS], struct bytes value) {
     uint32_t index = 0;
     for (size_t at = HEAD_SIZE; at < value.size;) {
+        /* Most runs are one register with a value, or a few of 0. Which of the two comes next
+         * cannot be predicted, so they share a path without branches. */
+        unsigned first = (uint8_t)value.data[at], is_value = 0 - (first >> 7);
+        if (LIKELY((first & (0x40 ^ (is_value & 0x43))) == 0 && index < HYPERLOGLOG_REGISTERS)) {
+            raise_to(&registers[index], ((first >> 2 & 0x1f) + 1) & is_value);
+            index += (first & ~is_value) + 1;
+            at++;
+            continue;
+        }
         struct run run = read_run(value, at);
-        if (run.length == 0 || run.length > HYPERLOGLOG_REGISTERS - index) return false;
+        if (run.length == 0 || index + run.length > HYPERLOGLOG_REGISTERS) return false;
         for (uint32_t i = 0; i < run.length && run.value > 0; i++)
             raise_to(&registers[index + i], run.value);
         index += run.length;

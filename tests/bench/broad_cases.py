@@ -280,7 +280,8 @@ OTHER_TYPES = [
     *(Case(f"{name}, {size}", request, bitmaps(count), load)
       for name, request in (("BITCOUNT", "BITCOUNT a"), ("BITPOS", "BITPOS last 1"), ("BITOP", "BITOP AND result a b"))
       for size, count, load in (("1 KiB", 1024, PIPELINED), ("1 MiB", 1 << 20, HEAVY))),
-    *(Case(f"{name}, {form}", request, counters(count), load, numbers, may_be_empty=name.startswith("PFADD"))
+    *(Case(f"{name}, {form}", request, counters(count), load, numbers, may_be_empty=name.startswith("PFADD"),
+           reason="" if name.startswith("PFCOUNT") else SYNC)
       for form, count, numbers in (("sparse", 100, 100), ("sparse and full", 1000, 500), ("dense", NUMBERS, 10**11))
       for name, request, load in (("PFADD", "PFADD key:0 #", PIPELINED), ("PFCOUNT", "PFCOUNT key:0", PIPELINED),
                                   ("PFADD without a pipeline", "PFADD key:0 #", UNPIPELINED),

@@ -1,4 +1,4 @@
-/* hash.c: the one file that includes xxHash, inlined for speed. */
+/* hash.c: xxHash, inlined for speed. */
 #include "base/hash.h"
 
 #include "base/memory.h"
@@ -7,7 +7,17 @@
 #include <xxhash.h>
 
 uint64_t hash_bytes(struct bytes bytes, uint64_t seed) {
+    enum { SHORT_MAX = 240 }; /* XXH3 uses vector instructions only above this size. */
+    if (UNLIKELY(bytes.size > SHORT_MAX)) return hash_long_bytes(bytes, seed);
     return XXH3_64bits_withSeed(bytes.data, bytes.size, seed);
+}
+
+uint64_t hash_bytes_baseline(struct bytes bytes, uint64_t seed) {
+    return XXH3_64bits_withSeed(bytes.data, bytes.size, seed);
+}
+
+__attribute__((weak)) uint64_t hash_long_bytes(struct bytes bytes, uint64_t seed) {
+    return hash_bytes_baseline(bytes, seed);
 }
 
 /* xxHash wants its state at an address that the allocator does not promise. */

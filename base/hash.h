@@ -7,6 +7,11 @@
  */
 uint64_t hash_bytes(struct bytes bytes, uint64_t seed);
 
+/* hash_bytes() calls the first for long input. Its symbol is weak: the server replaces it to use
+ * wider instructions where the CPU has them. All give the same value. */
+uint64_t hash_long_bytes(struct bytes bytes, uint64_t seed);
+uint64_t hash_bytes_baseline(struct bytes bytes, uint64_t seed);
+
 /* The same from pieces: their sum when they end it. */
 struct hash_stream;
 struct hash_stream *hash_stream_begin(uint64_t seed);

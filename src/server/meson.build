@@ -86,6 +86,10 @@ net = declare_dependency(link_with: net_lib, dependencies: [tls, disk, libev])
 
 server_arguments = ['-DHAMOK_VERSION="' + meson.project_version() + '"']
 server_dependencies = [replica, sentinel, health, startup, bootstrap_plan, config, disk, founding, handshake, net]
+if host_machine.cpu_family() == 'x86_64'
+  server_dependencies += declare_dependency(link_with: static_library('hash_avx2', 'os/hash_avx2.c', c_args: '-mavx2',
+    include_directories: root, dependencies: xxhash.partial_dependency(compile_args: true, includes: true)))
+endif
 # Sanitizers bring an allocator of their own.
 if get_option('b_sanitize') == 'none' and not get_option('fuzzing')
   server_arguments += '-DHAMOK_JEMALLOC=1'

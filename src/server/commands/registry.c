@@ -2,10 +2,12 @@
 #include "src/server/commands/registry.h"
 
 #include "base/config/config_text.h"
+#include "base/hash.h"
 #include "src/lua/script_commands.h"
 #include "src/replica/agent/agent.h"
 #include "src/replica/state/replica.h"
 #include "src/server/commands/commands.h"
+#include "src/server/os/hash_avx2.h"
 #include "storages/core/acl/command_rights.h"
 #include "storages/core/keyspace/storages.h"
 #include "storages/record/record_kernels.h"
@@ -25,6 +27,13 @@ static const struct record_kernels *choose_record_kernels(void) {
 #endif
     return &record_kernels_baseline;
 }
+
+#ifdef __x86_64__
+uint64_t hash_long_bytes(struct bytes bytes, uint64_t seed) {
+    return __builtin_cpu_supports("avx2") ? hash_bytes_avx2(bytes, seed)
+                                          : hash_bytes_baseline(bytes, seed);
+}
+#endif
 
 void registry_fill(struct command_registry *registry) {
     command_set_kernels(registry, choose_record_kernels());

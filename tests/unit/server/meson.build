@@ -1,7 +1,7 @@
 executable('tests', [
     'test_bootstrap_plan.c', 'test_config.c', 'test_crash.c', 'test_defragmenter.c', 'test_disk.c',
     'test_exit_record.c', 'test_file_job.c', 'test_founding.c',
-    'test_handshake.c', 'test_health.c', 'test_heavy_keys.c', 'test_hold.c',
+    'test_handshake.c', 'test_hash_avx2.c', 'test_health.c', 'test_heavy_keys.c', 'test_hold.c',
     'test_http.c', 'test_io_threads.c', 'test_priority.c', 'test_profile.c',
     'test_retention.c', 'test_sentinel.c', 'test_shard_overview.c', 'test_shard_replies.c', 'test_shard_views.c',
     'test_shrink_watch.c', 'test_startup.c', 'test_stopwatch.c', 'test_system_memory.c',

@@ -30,6 +30,7 @@ void session_let_go(struct session *session) {
     buffer_clear(&session->group_cases);
     buffer_clear(&session->own);
     buffer_clear(&session->multi_logins.decisions);
+    memory_release(session->login.password);
     session_forget_plans(session);
     reply_queue_clear(&session->queue);
     memory_release(session);

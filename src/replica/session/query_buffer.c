@@ -67,3 +67,19 @@ void session_trim_input(struct session *session) {
         buffer_clear(&session->input);
     }
 }
+
+void session_free_input(struct session *session) {
+    if (session->input.size > 0 || session->input.capacity == 0 || session->arrival != NULL) return;
+    buffer_clear(&session->input);
+    client_memory_recount(session);
+}
+
+void session_free_spare(struct session *session) {
+    if (session->input.size > 0) return;
+    session_free_input(session);
+    if (session->output.size == 0) buffer_clear(&session->output);
+    if (session->queue.count > 0) return;
+    reply_queue_shrink(&session->queue);
+    if (session->ending == SESSION_STAYS && !request_is_partial(&session->parser))
+        request_clear(&session->parser);
+}

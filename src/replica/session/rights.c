@@ -1,6 +1,7 @@
 /* rights.c: see rights.h. */
 #include "src/replica/session/rights.h"
 
+#include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/session/provisional_login.h"
 #include "storages/core/acl/user_kills.h"
@@ -177,7 +178,8 @@ static void note_login(struct replica *replica, struct session *session) {
     session->login.barrier = begin_login_barrier(replica, session);
     session->login.last_kill_ms =
         user_kills_find(storages_users(replica->storages), session->user, KILL_ALL).wall_ms;
-    session->login.password = (struct used_password){0};
+    memory_release(session->login.password);
+    session->login.password = NULL;
 }
 
 static bool has_logged_in_before(const struct replica *replica, const struct session *session,
@@ -201,9 +203,9 @@ static bool is_user_killed(struct replica *replica, struct session *session) {
 static bool is_password_killed(struct replica *replica, struct session *session) {
     struct user_kill kill =
         user_kills_find(storages_users(replica->storages), session->user, KILL_REMOVED_PASSWORDS);
-    return !is_caller(session, kill) &&
+    return session->login.password != NULL && !is_caller(session, kill) &&
            storages_kills_password(replica->storages, replica->config.registry, session->user,
-                                   &session->login.password);
+                                   session->login.password);
 }
 
 static void follow_kills(struct replica *replica, struct session *session) {
@@ -256,7 +258,7 @@ static bool keeps_topics(struct session *session, const struct user *user) {
 /* The driver has admitted it by users that this node's log has not come to yet. */
 static bool has_logged_in_early(const struct users *users, const struct session *session) {
     return (session->user > users->last_number && session->user != USER_OPERATOR) ||
-           session->login.password.changes > users->changes;
+           (session->login.password != NULL && session->login.password->changes > users->changes);
 }
 
 void replica_session_log_in(struct replica *replica, struct session *session, uint32_t user) {
@@ -273,7 +275,8 @@ void replica_session_log_in(struct replica *replica, struct session *session, ui
 }
 
 void replica_session_note_password(struct session *session, struct used_password used) {
-    session->login.password = used;
+    session->login.password = memory_resize(session->login.password, sizeof(used));
+    *session->login.password = used;
 }
 
 static void review_sessions(struct replica *replica) {

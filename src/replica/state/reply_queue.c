@@ -4,7 +4,7 @@
 #include "base/memory.h"
 
 enum {
-    CAPACITY_MIN = 16,
+    CAPACITY_MIN = 4,
     CONSUMED_KEPT_BYTES = 64 << 10, /* consumed bytes are removed only above this size */
 };
 
@@ -26,6 +26,13 @@ void reply_queue_clear(struct reply_queue *queue) {
     memory_release(queue->ring);
     buffer_clear(&queue->stored);
     *queue = (struct reply_queue){0};
+}
+
+void reply_queue_shrink(struct reply_queue *queue) {
+    uint64_t popped = queue->popped;
+    if (queue->count > 0) return;
+    reply_queue_clear(queue);
+    queue->popped = popped;
 }
 
 void reply_queue_check(const struct reply_queue *queue) {

@@ -53,6 +53,8 @@ struct reply_queue {
 };
 
 void reply_queue_clear(struct reply_queue *queue);
+/* Frees the memory of an empty queue. */
+void reply_queue_shrink(struct reply_queue *queue);
 void reply_queue_check(const struct reply_queue *queue);
 
 /* --- reading ---------------------------------------------------------------------------------- */

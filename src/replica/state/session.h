@@ -103,9 +103,9 @@ struct session_subscribing {
  * session/rights.c. */
 struct session_login {
     int64_t wall_ms;
-    uint64_t barrier;     /* when it has passed, the node has applied all earlier kills */
-    int64_t last_kill_ms; /* the last kill of its user that was considered */
-    struct used_password password;
+    uint64_t barrier;               /* when it has passed, the node has applied all earlier kills */
+    int64_t last_kill_ms;           /* the last kill of its user that was considered */
+    struct used_password *password; /* owned; NULL if it has used none */
     bool is_killed;
     bool has_inherited_topics; /* a previous user subscribed to a topic that this one is denied */
     uint64_t channels_hash;    /* if so: user_channels_hash() at the login */
@@ -169,25 +169,25 @@ struct session {
     uint64_t id;  /* CLIENT ID: unique on this node while the process lives */
     void *owner;  /* the driver's object */
     void *server; /* the driver's shared object: for the commands of src/server */
-    const struct command_registry *names;              /* by which its commands are found */
-    uint8_t protocol;                                  /* 2 or 3 */
-    bool no_touch;                                     /* CLIENT NO-TOUCH */
-    bool monitors;                                     /* MONITOR */
-    struct buffer name, library_name, library_version; /* CLIENT SETNAME, SETINFO */
+    const struct command_registry *names; /* by which its commands are found */
+    uint8_t protocol;                     /* 2 or 3 */
+    bool no_touch;                        /* CLIENT NO-TOUCH */
+    bool monitors;                        /* MONITOR */
     /* The client is not a cluster client: it is never redirected, and the gateway takes its
      * commands to their shards. The driver sets this before the first command. */
     bool is_standalone;
+    struct buffer name, library_name, library_version; /* CLIENT SETNAME, SETINFO */
     uint64_t opened_us, last_active_us, input_bytes, output_bytes;
     size_t input_peak; /* the largest size that the query buffer has had */
 
     /* Written by: clients.c, session/, agent/, ../server/ */
-    uint8_t db;
-    bool authenticated;
-    bool is_tolerated;    /* it never logged in, and stays only while "default" needs no password */
-    bool is_stale;        /* it hung up while the node stood still, long after its unread input */
-    uint8_t reply_mode;   /* enum session_reply_mode */
     struct buffer output; /* replies that may leave */
     size_t output_sent;   /* bytes at its front that the driver has sent but not removed */
+    uint8_t db;
+    bool authenticated;
+    bool is_tolerated;  /* it never logged in, and stays only while "default" needs no password */
+    bool is_stale;      /* it hung up while the node stood still, long after its unread input */
+    uint8_t reply_mode; /* enum session_reply_mode */
 
     /* Written by: state/session.h */
     uint8_t ending; /* enum session_ending; see session_end() */
@@ -215,20 +215,20 @@ struct session {
     struct buffer input;   /* the query buffer */
     size_t input_consumed; /* bytes of it that are parsed */
     struct chunk *arrival; /* what the query buffer lies in: arrival.h; or NULL */
-    bool has_overflowed;   /* it ends in an incomplete reply: send nothing more of it */
     struct buffer answer;  /* of its parked command, until the atomic unit or the loan has ended */
     uint64_t loan;         /* of that answer, for which a RECORD_TAKE is proposed; or 0 */
     const struct command *last_command;
     uint64_t commands_processed;
     uint32_t read_window;                     /* output.h */
-    bool was_held_by_window;                  /* since it last had no queued reads */
     uint32_t speculation_limit;               /* speculation.h */
-    bool is_out_of_memory;                    /* its node, when it last sent a script */
     struct wait wait;                         /* of its next command */
     uint64_t freshness_barrier, freshness_us; /* session/reads.c; barrier 0: it has needed none */
     uint64_t freshness_bytes;                 /* input_bytes when that barrier began */
     uint32_t subscriptions; /* planned when parsed: decide RESP2's subscribed context */
     bool subscribed_ever;
+    bool has_overflowed;     /* the output ends in an incomplete reply: send nothing more of it */
+    bool was_held_by_window; /* since it last had no queued reads */
+    bool is_out_of_memory;   /* its node, when it last sent a script */
     struct table *topics_planned[TOPIC_KINDS];   /* see subscriptions above; NULL: none */
     const struct shard_member *parked_successor; /* its blocked command gets MOVED there; or NULL */
     uint16_t parked_slot;                        /* of that command */
@@ -268,19 +268,19 @@ struct session {
 
     /* Written by: session/, agent/, gateway/, state/watches.c */
     struct watch *watches; /* watches.h; NULL: none */
-    bool watch_is_hit;     /* one of the keys was touched, or nobody can tell */
     uint32_t
-        watches_open; /* WATCHes without an answer: if one is refused, nobody can tell either */
-    bool is_parked;   /* PENDING_PARKED is first, and alone, in the FIFO */
-    bool follows;     /* parked, or about to be, as a follower (waiters.h) */
+        watches_open;  /* WATCHes without an answer: if one is refused, nobody can tell either */
+    bool watch_is_hit; /* one of the keys was touched, or nobody can tell */
+    bool is_parked;    /* PENDING_PARKED is first, and alone, in the FIFO */
+    bool follows;      /* parked, or about to be, as a follower (waiters.h) */
     struct session_memory memory;
 
     /* Written by: session/, agent/state.c, gateway/caches.c, apply/transaction.c,
      * ../server/commands/tracking_commands.c */
-    uint8_t tracking;      /* bits of enum tracking_flag; 0: off */
-    bool may_cache_denied; /* BCAST: its key permissions have changed since its cache was empty */
     uint64_t tracking_target; /* the client that hears in its place; 0: it does itself */
-    uint64_t keys_hash;       /* BCAST: of those permissions */
+    uint64_t keys_hash;       /* BCAST: of its key permissions */
+    uint8_t tracking;         /* bits of enum tracking_flag; 0: off */
+    bool may_cache_denied;    /* BCAST: those have changed since its cache was empty */
 
     /* Written by: session/, consensus/forward.c */
     bool subscribed_sealed; /* it may subscribe or hold a ledger in the log, which needs its end */
@@ -316,6 +316,8 @@ struct session {
     struct buffer remote_watches;   /* the keys that it watches through the gateway */
     struct session_subscribing subscribing;
 };
+
+_Static_assert(sizeof(struct session) <= 1280, "the allocator's next size class is 1536 bytes");
 
 /* The driver closes the connection in this way, unless it already ends in a stricter one. */
 static inline void session_end(struct session *session, enum session_ending how) {
@@ -377,3 +379,7 @@ uint32_t session_subscriptions(const struct session *session, enum topic_kind ki
 /* Room for at least `*size` bytes (a hint from the parser when 0); fills *size with what there is.
  */
 char *session_input_room(struct session *session, size_t *size);
+/* Frees the query buffer if it is empty. These two must not be called by its commands. */
+void session_free_input(struct session *session);
+/* Also frees the other memory that is kept only for later commands. */
+void session_free_spare(struct session *session);

@@ -42,6 +42,11 @@ static const uint64_t taking_patience_us = 1000 * 1000;
 /* Output that is kept in its buffer for the next reply; more is given back. */
 enum { KEPT_OUTPUT_BYTES = 64 * 1024, KEPT_INPUT_BYTES = 32 * 1024 };
 
+/* A client keeps its empty query buffer only while it is busy. The others then share one, because
+ * the allocator returns the block that was freed last. */
+enum { QUICK_READ_US = 100 * 1000, QUICK_READS_OF_BUSY = 8 };
+enum { IDLE_US = 2000 * 1000 };
+
 /* Large output is sent without waiting for the end of the turn, and its buffer is shared. */
 enum { LARGE_OUTPUT_BYTES = 16 * 1024, SPARE_OUTPUT_BYTES_MAX = 1024 * 1024 };
 
@@ -774,12 +779,20 @@ static void note_probe(struct client *client) {
     client->is_probe = is_probe;
 }
 
+static void note_read(struct client *client, uint64_t now_us) {
+    if (UNLIKELY(now_us - client->active_us > QUICK_READ_US))
+        client->quick_reads = 0;
+    else if (UNLIKELY(client->quick_reads < QUICK_READS_OF_BUSY))
+        client->quick_reads++;
+    client->active_us = now_us;
+}
+
 /* Runs the commands in the query buffer. */
 static void run_input(struct client *client) {
     struct server *server = client->server;
     struct session *session = client->session;
     struct replica_moment moment = server_moment(server); /* after the read: SAFETY 6 */
-    client->active_us = moment.now_us;
+    note_read(client, moment.now_us);
     if (hold_is_active(&client->hold)) release_hold(client, moment);
     bool was_idle = session->queue.count == 0 && session->output.size == 0;
     if (was_idle && has_stale_input(client, moment.now_us)) session->is_stale = true;
@@ -793,6 +806,7 @@ static void run_input(struct client *client) {
     if (was_idle && session->queue.count > 0) consider_holding(client, moment.now_us);
     if (session->input.size > server->max_input_bytes)
         server->max_input_bytes = session->input.size;
+    if (UNLIKELY(client->quick_reads < QUICK_READS_OF_BUSY)) session_free_input(session);
     if (session->ending != SESSION_STAYS)
         client_stop_reading(client);
     else if (!replica_client_may_read(server->replica, session))
@@ -1196,11 +1210,11 @@ static void look_at(struct client *client, uint64_t now_us) {
         client_dismiss(client);
     } else if (over_output_limit(client, now_us)) {
         close_over_limit(client);
-    } else if (session->input.size == 0 && session->input.capacity > 0 &&
-               (now_us - client->active_us > 2000000 ||
-                session->input.capacity > KEPT_INPUT_BYTES)) {
-        buffer_clear(&session->input); /* idle: 10,000 of them cost nothing */
-        if (session->output.size == 0) buffer_clear(&session->output);
+    } else if (now_us - last_activity_us(client) > IDLE_US) {
+        session_free_spare(session);
+    } else if (now_us - client->active_us > QUICK_READ_US ||
+               session->input.capacity > KEPT_INPUT_BYTES) {
+        session_free_input(session);
     }
 }
 

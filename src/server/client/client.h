@@ -31,7 +31,6 @@ struct client {
     uint64_t taken_bytes;         /* of its replies, when it was last looked at while stopping; */
     uint64_t taken_us;            /* and since when it has been as many; 0: not looked at yet */
     uint64_t release_wait_us;     /* see release_waits() */
-    bool is_dismissed;            /* by clients_release_resenders() */
     struct hold hold;
     struct client_share share;
     struct hangup_client hangup;
@@ -45,13 +44,15 @@ struct client {
     bool input_ended;     /* the client has sent all it will: closed when it is answered */
     bool input_stopped;   /* client_stop_reading() */
     bool closing;
+    bool is_dismissed;      /* by clients_release_resenders() */
+    uint8_t quick_reads;    /* in a row, up to QUICK_READS_OF_BUSY */
     bool had_large_output;  /* in its last send: it borrows the spare output buffer */
     bool follows_redirects; /* CLIENT CAPA redirect */
 
     /* src/server/psync/link.h */
+    bool is_replica;                          /* it has sent SYNC or PSYNC */
     struct psync_link *psync_link;            /* NULL: it has sent no replication command */
     void (*on_closed)(struct client *client); /* frees that; or NULL */
-    bool is_replica;                          /* it has sent SYNC or PSYNC */
     uint64_t replica_lag_bytes;               /* of the stream, not yet in its output buffer */
 };
 

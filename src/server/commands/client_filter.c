@@ -267,7 +267,8 @@ static bool meets(const struct client *client, enum client_field field,
     case CLIENT_FIELD_IDLE:
         return seconds_since(client->active_us) >= condition->number;
     case CLIENT_FIELD_PASSWORD:
-        return logins_is_password_removed(client->server, session->user, &session->login.password);
+        return session->login.password != NULL &&
+               logins_is_password_removed(client->server, session->user, session->login.password);
     case CLIENT_FIELDS:
         break;
     }

@@ -161,6 +161,22 @@ def test_directive(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
+def test_idle_client(cluster):
+    (node,) = cluster
+    control, client = Connection(node), Connection(node)
+    client_id = client.ask("CLIENT ID")
+
+    def field(name):
+        return int(re.search(rf" {name}=(\d+)", control.ask(f"CLIENT LIST ID {client_id}"))[1])
+
+    expect(field("qbuf-free"), 0, "a client that sends little keeps no query buffer")
+    for n in range(1, 41):
+        expect(client.ask("INCR n"), n, "INCR")
+    await_fact(lambda: field("tot-mem") <= 1280 + 448, "an idle client has only its two structures")
+    expect(client.ask("INCR n"), 41, "its next write")
+
+
+@pytest.mark.cluster(nodes=1)
 def test_large_reply(cluster):
     (node,) = cluster
     control = Connection(node)

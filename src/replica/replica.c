@@ -226,6 +226,7 @@ void replica_destroy(struct replica *replica) {
         session_release_task(session);
         session_unwatch(replica, session);
         session_untrack(replica, session);
+        if (session->agent != NULL) agent_destroy_link(session);
         session->closed = true;
         session_let_go(session);
     }

@@ -271,6 +271,8 @@ void waiters_destroy(struct waiters *waiters) {
     if (waiters == NULL) return;
     while (waiters->first != NULL)
         free_waiter(waiters, waiters->first);
+    for (uint32_t i = 0; i < waiters->ready_count; i++) /* left by a unit that is rolled back */
+        memory_release(waiters->ready[i]);
     for (uint32_t db = 0; db < STORAGES_DATABASES_MAX; db++)
         table_destroy(waiters->keys[db]);
     table_destroy(waiters->clients);

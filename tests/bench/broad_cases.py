@@ -394,6 +394,7 @@ MEMORY = [
     *collection("sorted sets", "ZADD {key} {elements}", "{} m:{}"),
     *(Data("streams", size, keys, "; ".join(min(size, 100) * [f"XADD key{':#' * (keys > 1)} * field valu@"]),
            keys if keys > 1 else size // 100) for size, keys in KEY_COUNTS.items()),
-    *(Data(f"idle connections{name}", 1, 5000, request, 5000, is_connections=True)
+    *(Data(f"idle connections{name}", 1, 5000, request, 5000, is_connections=True,
+           reason="A connection has the state of every feature in one block")
       for name, request in (("", ""), (" after a command", "GET key"), (" after a write", f"SET key {VALUE}"))),
 ]

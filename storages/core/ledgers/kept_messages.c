@@ -19,16 +19,16 @@ struct delivery {
 };
 enum { BODY_HEAD_SIZE = 8 };
 
-static void recount(struct ledgers *ledgers, struct message_block *block, size_t capacity_before) {
-    ledgers->kept_bytes += block->bytes.capacity - capacity_before;
-    block->user->kept_bytes += block->bytes.capacity - capacity_before;
+static void recount(struct ledgers *ledgers, struct message_block *block, size_t bytes_before) {
+    ledgers->kept_bytes += message_block_memory(block) - bytes_before;
+    block->user->kept_bytes += message_block_memory(block) - bytes_before;
 }
 
 static void reserve(struct ledgers *ledgers, struct message_block *block, size_t more) {
-    size_t capacity = block->bytes.capacity;
-    if (LIKELY(capacity - block->bytes.size >= more)) return;
+    if (LIKELY(block->bytes.capacity - block->bytes.size >= more)) return;
+    size_t before = message_block_memory(block);
     growth_watch_reserve(ledgers->watch, &block->bytes, more);
-    recount(ledgers, block, capacity);
+    recount(ledgers, block, before);
 }
 
 static struct message_block *open_block(struct ledgers *ledgers, struct ledger_user *user,
@@ -37,14 +37,15 @@ static struct message_block *open_block(struct ledgers *ledgers, struct ledger_u
     if (block != NULL) {
         if (block->bytes.size + more <= BLOCK_BYTES && now_ms - block->since_ms < BLOCK_MS)
             return block;
-        size_t capacity = block->bytes.capacity;
+        size_t before = message_block_memory(block);
         buffer_resize(&block->bytes, block->bytes.size, false);
-        recount(ledgers, block, capacity);
+        recount(ledgers, block, before);
     }
     block = memory_allocate(sizeof(*block));
     *block =
         (struct message_block){.user = user, .serial = ++ledgers->last_block, .since_ms = now_ms};
     ring_append(&ledgers->blocks, &block->ring);
+    recount(ledgers, block, 0);
     return user->block = block;
 }
 

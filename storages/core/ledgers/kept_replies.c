@@ -14,7 +14,7 @@ static struct ledger *ledger_at(struct ring *ring) {
 
 static void recount(struct ledger *ledger) {
     struct kept_replies *kept = &ledger->kept;
-    size_t bytes = kept->replies.capacity + kept->undo.capacity;
+    size_t bytes = kept_buffer_memory(&kept->replies) + kept_buffer_memory(&kept->undo);
     ledger->ledgers->kept_bytes += bytes - kept->counted_bytes;
     ledger->user->kept_bytes += bytes - kept->counted_bytes;
     kept->counted_bytes = bytes;

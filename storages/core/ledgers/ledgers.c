@@ -2,6 +2,7 @@
 #include "storages/core/ledgers/ledgers.h"
 
 #include "base/hash.h"
+#include "base/mapping.h"
 #include "base/memory.h"
 #include "base/table.h"
 #include "storages/core/cluster/wire.h"
@@ -44,11 +45,12 @@ void ledgers_check(const struct ledgers *ledgers) {
         CHECK(!ledger_is_held(ledger) || ledgers_find_holder(ledgers, ledger->holder) == ledger);
         CHECK((ledger->kept.counted_bytes > 0) == (ledger->kept.ring.next != NULL));
         detached += !ledger_is_held(ledger);
-        kept_bytes += ledger->kept.replies.capacity + ledger->kept.undo.capacity;
+        kept_bytes +=
+            kept_buffer_memory(&ledger->kept.replies) + kept_buffer_memory(&ledger->kept.undo);
     }
     for (const struct ring *at = ledgers->blocks.next; at != NULL && at != &ledgers->blocks;
          at = at->next)
-        kept_bytes += ((const struct message_block *)at)->bytes.capacity;
+        kept_bytes += message_block_memory((const struct message_block *)at);
     CHECK(count == ledgers->count && detached == ledgers->detached_count);
     CHECK(kept_bytes == ledgers->kept_bytes);
 }
@@ -83,9 +85,18 @@ void ledger_end_subscriptions(struct ledger *ledger) {
     emitter_remove_client(ledger->ledgers->emitter, id.origin, id.client);
 }
 
+size_t kept_buffer_memory(const struct buffer *buffer) {
+    return mapping_owns(buffer->data, buffer->capacity) ? buffer->capacity
+                                                        : memory_round_up(buffer->capacity);
+}
+
+size_t message_block_memory(const struct message_block *block) {
+    return memory_round_up(sizeof(*block)) + kept_buffer_memory(&block->bytes);
+}
+
 void ledgers_drop_block(struct ledgers *ledgers, struct message_block *block) {
-    ledgers->kept_bytes -= block->bytes.capacity;
-    block->user->kept_bytes -= block->bytes.capacity;
+    ledgers->kept_bytes -= message_block_memory(block);
+    block->user->kept_bytes -= message_block_memory(block);
     if (block->user->block == block) block->user->block = NULL;
     ring_leave(&block->ring);
     buffer_clear(&block->bytes);

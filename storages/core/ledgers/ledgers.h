@@ -117,6 +117,10 @@ struct ledger_holder ledgers_subscriber_of(const struct ledgers *ledgers,
                                            struct ledger_holder client);
 bool ledger_has_subscriptions(const struct ledger *ledger);
 void ledger_end_subscriptions(struct ledger *ledger);
+/* What a buffer of replies or messages takes in the allocator. The excess over its capacity would
+ * otherwise count toward maxmemory. */
+size_t kept_buffer_memory(const struct buffer *buffer);
+size_t message_block_memory(const struct message_block *block);
 void ledgers_drop_block(struct ledgers *ledgers, struct message_block *block);
 
 /* The first of `held` or `detached`, or NULL. */

@@ -5,7 +5,7 @@ from harness import build, nodes
 from harness.agent_link import BLOCKED, CLOSE, DONE, NO_LEDGER, NOT_KEPT, PINNED, SUBSCRIBED, Link
 from harness.checks import check, expect
 from harness.connection import Connection, request
-from harness.waits import wait_until
+from harness.waits import await_fact, wait_until
 
 
 @pytest.fixture(scope="module")
@@ -156,3 +156,22 @@ def test_restart_rebuilds_the_messages_after_its_snapshot():
         expect(resume(current, node), (DONE | SUBSCRIBED, 0, push("message", "news", "2")), "after the restart")
         frame = resume(behind, node)
         expect((frame.flags & NOT_KEPT, frame.replies), (NOT_KEPT, b""), "with a message that the snapshot covers")
+
+
+@pytest.mark.parametrize("kept", ["messages", "replies"])
+def test_kept_memory_does_not_count_toward_maxmemory(kept):
+    """The allocator rounds this size up by almost a quarter."""
+    text, count = "x" * 66_000, 400
+    with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as client:
+        subscribed(node, "news").connection.close()
+        client.do("SET", "k", text)
+        before = client.counted_memory()
+        for _ in range(count):
+            if kept == "messages":
+                client.do("PUBLISH", "news", text)
+            else:
+                link = Link(node)
+                link.do("GETEX k EX 1000")
+                link.connection.close()
+        check(int(client.info("ledgers_kept_bytes")) > count * len(text), "all are kept")
+        await_fact(lambda: client.counted_memory() - before < count * len(text) // 10, "they do not count")

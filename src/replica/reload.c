@@ -15,11 +15,14 @@
 #include "src/replica/node_internal.h"
 #include "src/replica/remote/listening.h"
 #include "src/replica/replay.h"
+#include "storages/core/ledgers/ledgers.h"
 
 enum { RETRY_ELECTIONS = 4, FETCH_BYTES = 1 << 20 };
 
 /* Returns the state that was being built, or NULL. */
-static struct storages *end_attempt(struct reload *reload) {
+static struct storages *end_attempt(struct replica *replica) {
+    struct reload *reload = replica->reload;
+    replica->reload_kept_bytes = 0;
     struct storages *storages = snapshot_load_end(&reload->load);
     if (reload->replay != NULL) {
         struct applied_state state = replay_end(reload->replay);
@@ -48,7 +51,7 @@ static void fail(struct replica *replica, const char *source, const char *proble
     snprintf(reload->problem, sizeof(reload->problem), "%s: %s", source, problem);
     reload->failed++;
     reload->retry_us = replica->now.now_us + RETRY_ELECTIONS * replica->config.raft.election_us;
-    struct storages *partial = end_attempt(reload);
+    struct storages *partial = end_attempt(replica);
     if (partial != NULL) storages_take_garbage(replica->storages, partial);
     replica_abandon_rollback(replica);
     replica_resume_clients(replica);
@@ -155,6 +158,7 @@ void replica_reload_fetched(struct replica *replica, const struct journal_fetche
         if (entry_index(fetched->entries[i].image) > replica->applied_index) break;
         problem = replay_apply(reload->replay, fetched->entries[i].image);
     }
+    replica->reload_kept_bytes = storages_ledgers(replay_storages(reload->replay))->kept_bytes;
     if (problem != NULL) fail(replica, "the Raft log", problem);
 }
 
@@ -170,7 +174,7 @@ static void finish(struct replica *replica) {
     }
     struct applied_state state = replay_end(reload->replay);
     reload->replay = NULL;
-    (void)end_attempt(reload);
+    (void)end_attempt(replica);
     replica->statistics.reloads++;
     bool continues = replica_rolls_back(replica);
     replica_replace_state(replica, state);
@@ -219,5 +223,5 @@ uint64_t replica_reload_deadline_us(const struct replica *replica) {
 }
 
 void replica_reload_clear(struct replica *replica) {
-    storages_destroy(end_attempt(replica->reload));
+    storages_destroy(end_attempt(replica));
 }

@@ -594,7 +594,7 @@ void replica_client_stop_counting(struct session *session) {
 uint64_t replica_clients_memory(const struct replica *replica) {
     return replica->client_memory.allocated_bytes + replica_cursors_memory(replica) +
            replica->remote_bytes + replica->scans->bytes +
-           storages_ledgers(replica->storages)->kept_bytes;
+           storages_ledgers(replica->storages)->kept_bytes + replica->reload_kept_bytes;
 }
 
 uint64_t replica_owed_memory(const struct replica *replica) {

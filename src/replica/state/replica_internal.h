@@ -562,7 +562,8 @@ struct replica {
 
     /* Written by: snapshot/unload.c, snapshot/rollback.c, reload.c, timers.c */
     struct reload *reload;
-    bool more_to_free; /* detached values wait for turns without entries */
+    size_t reload_kept_bytes; /* of the ledgers in the state that is being built */
+    bool more_to_free;        /* detached values wait for turns without entries */
 
     /* Written by: witness/scrub.c */
     struct witness_scrub *scrub;

@@ -158,6 +158,7 @@ def test_restart_rebuilds_the_messages_after_its_snapshot():
         expect((frame.flags & NOT_KEPT, frame.replies), (NOT_KEPT, b""), "with a message that the snapshot covers")
 
 
+@pytest.mark.no_sanitizers
 @pytest.mark.parametrize("kept", ["messages", "replies"])
 def test_kept_memory_does_not_count_toward_maxmemory(kept):
     """The allocator rounds this size up by almost a quarter."""
@@ -175,3 +176,17 @@ def test_kept_memory_does_not_count_toward_maxmemory(kept):
                 link.connection.close()
         check(int(client.info("ledgers_kept_bytes")) > count * len(text), "all are kept")
         await_fact(lambda: client.counted_memory() - before < count * len(text) // 10, "they do not count")
+
+
+@pytest.mark.no_sanitizers
+def test_messages_that_a_rollback_rebuilds_do_not_count_toward_maxmemory():
+    with nodes.Cluster(build.SERVER, 1, ["--lua-write-budget", "1000000"]) as (node,), Connection(node) as client:
+        link = subscribed(node, "news")
+        link.connection.close()
+        expect(client.do("CONFIG", "SET", "maxmemory", client.counted_memory() + (8 << 20)), "+OK", "CONFIG SET")
+        for _ in range(300):
+            client.do("PUBLISH", "news", "x" * 66_000)
+        stopped = client.do("EVAL", "redis.call('SET', 'k', 1) while true do end", 0)
+        check(stopped.endswith("it wrote nothing"), "the script is rolled back")
+        expect(client.ask("SET k 2"), "+OK", "the next write")
+        expect(resume(link, node).replies.count(b"news"), 300, "the messages")

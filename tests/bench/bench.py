@@ -314,7 +314,6 @@ class Report:
     def __init__(self):
         self.parts, self.voids, self.goals = [], [], []
         self.chart, self.blocks, self.last_rows = Chart(), {}, []  # for --update-manual
-        self.recall_chart = None
 
     def compare(self, goal, case, seen):
         self.goals.append(goal.row(case, seen))
@@ -411,12 +410,10 @@ def check_parts(parser, options):
     if not options.update_manual:
         return
     has_other_keys = options.keys != KEYS and not manual.ANY_KEYS.issuperset(options.parts)
-    if has_other_keys or options.latency_seconds < 20 or options.run_seconds < 1:
+    if has_other_keys or options.run_seconds < 1:
         parser.error("--update-manual cannot be combined with --keys or with shorter runs")
-    if options.beside and "search" in options.parts:
-        parser.error("--update-manual cannot be combined with --beside for the part search")
-    if options.cases.pattern or options.documents != search.DOCUMENTS:
-        parser.error("--update-manual cannot be combined with --cases or --documents")
+    if options.cases.pattern:
+        parser.error("--update-manual cannot be combined with --cases")
     for path, name in manual.missing_blocks(options.parts):
         parser.error(f"--update-manual: {path.name} has no block <!-- {name} -->")
 
@@ -479,7 +476,7 @@ def parse_options(arguments):
                         help="one more argument for each Hamok node, e.g. --directive=--raft-fsync --directive=no")
     parser.add_argument("--markdown", metavar="FILE", help="write the tables there")
     parser.add_argument("--update-manual", action="store_true",
-                        help="write the tables and the charts into docs/reference and the README")
+                        help="write the tables and the chart into docs/reference and the README")
     parser.epilog = "The data is kept in the system's directory for temporary files, or in " \
                     "$BENCH_DIRECTORY: it should be on a real disk."
     parser.add_argument("--mix", required=True, help=argparse.SUPPRESS)

@@ -1,11 +1,9 @@
-"""Draws SVG charts: each server's throughput relative to Redis, and the speed of vector queries against their recall."""
+"""Draws each server's throughput relative to Redis as an SVG chart."""
 import html
-import math
 from typing import NamedTuple, Optional
 
 PANEL_WIDTH, LABEL_WIDTH, VALUE_WIDTH = 420, 70, 105
 MARGIN, PLOT_TOP, BAR_HEIGHT, GROUP_GAP, CHARACTER_WIDTH = 16, 108, 16, 14, 6.5
-RECALL_HEIGHT = 260
 # The chart has its own background, so it stays readable if the page's theme differs from the system's.
 STYLE = """<style>
 text { font: 12px sans-serif; fill: #1f2328 }
@@ -13,7 +11,6 @@ text { font: 12px sans-serif; fill: #1f2328 }
 .heading { font-weight: bold }
 .background { fill: #fff }
 .redis { stroke: #59636e; stroke-width: 1.5; stroke-dasharray: 4 3 }
-.grid { stroke: #8884 } polyline { fill: none; stroke-width: 2 } .line0 { stroke: #2b93ce } .line1 { stroke: #e69f00 }
 .series0 { fill: #0072b2 } .series1 { fill: #e69f00 } .series2 { fill: #999 }
 .series3 { fill: #009e73 } .series4 { fill: #cc79a7 } .series5 { fill: #d55e00 }
 @media (prefers-color-scheme: dark) {
@@ -86,50 +83,3 @@ class Chart:
         height = max(bottom for _, bottom in panels) + MARGIN
         title = f"Throughput relative to {self.baseline} without persistence (dashed line); higher is better"
         return document(width, height, title, self.series(), [part for panel, _ in panels for part in panel])
-
-
-class Point(NamedTuple):
-    recall: float
-    rate: float  # queries per second of CPU time
-    label: str
-
-
-def recall_panel(heading, curves, left):
-    """`curves`: a list of points for each server. The rates have a logarithmic axis."""
-    points = [point for curve in curves.values() for point in curve]
-    least_recall = min(0.9, math.floor(min(point.recall for point in points) * 10) / 10)
-    rates = [factor * 10 ** power for power in range(7) for factor in (1, 2, 5)]
-    low = max(rate for rate in rates if rate <= min(point.rate for point in points))
-    high = min(rate for rate in rates if rate > max(point.rate for point in points))
-    left, right, bottom = left + LABEL_WIDTH, left + PANEL_WIDTH - 40, PLOT_TOP + RECALL_HEIGHT
-
-    def x_of(recall):
-        return left + (right - left) * (recall - least_recall) / (1 - least_recall)
-
-    def y_of(rate):
-        return bottom - RECALL_HEIGHT * math.log(rate / low) / math.log(high / low)
-    parts = [text(left, PLOT_TOP - 16, heading, 'class="heading"'),
-             text((left + right) / 2, bottom + 36, "recall of the ten nearest", 'text-anchor="middle"')]
-    for rate in (rate for rate in rates if low <= rate <= high):
-        parts += [f'<path d="M{left} {y_of(rate):.0f}H{right}" class="grid"/>',
-                  text(left - 8, y_of(rate) + 4, f"{rate:,}", 'text-anchor="end"')]
-    for tenths in range(round(least_recall * 10), 11):
-        parts += [f'<path d="M{x_of(tenths / 10):.0f} {PLOT_TOP}V{bottom}" class="grid"/>',
-                  text(x_of(tenths / 10), bottom + 18, f"{tenths / 10:.1f}", 'text-anchor="middle"')]
-    for number, curve in enumerate(curves.values()):
-        places = [(x_of(point.recall), y_of(point.rate)) for point in curve]
-        line = " ".join(f"{x:.0f},{y:.0f}" for x, y in places)
-        parts.append(f'<polyline points="{line}" class="line{number}"/>')
-        for point, (x, y) in zip(curve, places):
-            parts += [f'<circle cx="{x:.0f}" cy="{y:.0f}" r="4" class="series{number}"/>',
-                      text(x + 7, y - 5, point.label) if number else text(x - 7, y + 13, point.label, 'text-anchor="end"')]
-    return parts
-
-
-def recall_svg(panels):
-    """`panels`: the curves under each heading."""
-    parts = [part for column, (heading, curves) in enumerate(panels.items())
-             for part in recall_panel(heading, curves, MARGIN + PANEL_WIDTH * column)]
-    return document(2 * MARGIN + PANEL_WIDTH * len(panels), PLOT_TOP + RECALL_HEIGHT + 56,
-                    "Queries per second of CPU time against recall, labelled with EF; higher is better",
-                    list(next(iter(panels.values()))), parts)

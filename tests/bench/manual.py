@@ -1,4 +1,4 @@
-"""Writes benchmark results into docs/reference/performance.md, its charts and other pages (--update-manual).
+"""Writes benchmark results into docs/reference/performance.md, its chart and other pages (--update-manual).
 
 The page has a block for each part in COLUMNS and each name in OWN_BLOCKS, between <!-- part --> and <!-- END -->."""
 import pathlib
@@ -7,16 +7,13 @@ import statistics
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE, README = ROOT / "docs/reference/performance.md", ROOT / "README.md"
-CHART, RECALL_CHART = PAGE.with_name("throughput.svg"), PAGE.with_name("vectors.svg")
+CHART = PAGE.with_name("throughput.svg")
 # Parts that format their blocks themselves, with Report.block().
-OWN_BLOCKS = {"workloads": ["workloads", "workloads-leader", "workloads-cpu"], "cloud": ["cloud", "cloud-devices"],
-              "witness": ["witness", "witness-cluster"], "standalone": ["standalone", "standalone-pipelines"],
-              "agent": ["agent"], "agent-pauses": ["agent-pauses"], "agent-memory": ["agent-memory"],
+OWN_BLOCKS = {"workloads": ["workloads", "workloads-leader"], "standalone": ["standalone", "standalone-pipelines"],
               "broad": ["broad", "broad-memory"],
-              **{part: [part] for part in ("peers", "etcd", "latency", "restart", "vectors", "shards",
-                                           "migration", "after-load", "write-cache", "slow-script", "disk-space",
-                                           "everysec", "memory-only", "restore", "fetch", "vector-sets",
-                                           "read-modes", "restore-shards", "libraries")}}
+              **{part: [part] for part in ("agent", "agent-memory", "agent-pauses", "cloud", "etcd", "everysec",
+                                           "libraries", "migration", "peers", "read-modes", "restart", "restore",
+                                           "shards", "witness")}}
 # A further block of the part, on another page.
 SUMMARIES = {"workloads": (README, "workloads-summary"),
              "libraries": (ROOT / "docs/start/agent.md", "libraries-summary")}
@@ -25,9 +22,6 @@ BLOCK = re.compile(r"<!-- ([\w-]+) -->\n\n(\|.*?)(?:\n\n\*(Hamok [^\n]*)\.\*)?\n
 COLUMNS = {
     "failover": ["Failovers", "Median", "Fastest", "Slowest"],
     "transfer": ["Cause", "Median ms", "Longest ms"],
-    "snapshot": ["Nodes", "Command", "Normally, ms", "During the snapshot, ms", "Ratio"],
-    "modules": ["Case", "Baseline", "Measured", "Ratio"],
-    "search": ["Case", "Baseline", "Measured", "Ratio"],
 }
 # Parts whose blocks state the number of keys. For the others, the page's text does.
 ANY_KEYS = {"migration", "standalone"}
@@ -75,5 +69,3 @@ def update(part, report, machine):
         path.write_text(with_block(path.read_text(encoding="utf-8"), name, report.blocks[name]), encoding="utf-8")
     if part in ("peers", "etcd") and report.chart.baseline:
         CHART.write_text(report.chart.svg(), encoding="utf-8")
-    if part == "vectors":
-        RECALL_CHART.write_text(report.recall_chart, encoding="utf-8")

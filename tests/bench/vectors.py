@@ -5,13 +5,12 @@ import time
 import modules
 import search
 import servers
-from chart import Point, recall_svg
 from figures import Summary, expect
 
 DIMENSIONS = [768, 128]
 CLUSTERS, DIRECTIONS = 200, 24
 QUERIES, RESULTS = 500, 10
-LINKS, BUILD_WIDTH, WIDTHS = 16, 200, [10, 20, 40, 100, 200]
+LINKS, BUILD_WIDTH, WIDTHS = 16, 200, [10, 100]
 FILTER_DIVISOR = 50
 BATCH, PATIENCE_S = 500, 3600
 
@@ -139,7 +138,7 @@ def recall_row(name, theirs, ours):
     return [name, "" if theirs is None else f"{theirs:.3f}", f"{ours:.3f}", ""]
 
 
-def measure_size(options, pair, count, dimension, curves):
+def measure_size(options, pair, count, dimension):
     data = samples(count + QUERIES, dimension)
     queries, vectors, hamok = data[:QUERIES], data[QUERIES:], pair[1]
     size = f"{count:,} × {dimension}"
@@ -151,13 +150,8 @@ def measure_size(options, pair, count, dimension, curves):
     for width in WIDTHS:
         commands = [[server.query(vector, width) for vector in queries] for server in pair]
         results = compare_commands(options, pair, commands, truth)
-        for name, (recall, cpu_us) in zip(("Redis 8.8, VSIM", "Hamok, FT.SEARCH"), results):
-            curves.setdefault(f"{count:,} vectors of {dimension} floats", {}).setdefault(name, []).append(
-                Point(recall, 1e6 / cpu_us, f"{width}"))
-        print(f"vectors: {size}, EF {width}: {results}", flush=True)
-        if width in (WIDTHS[0], WIDTHS[-2]):
-            yield recall_row(f"{size}: recall at EF {width}", results[0][0], results[1][0])
-            yield ratio_row(f"{size}: CPU time per query at EF {width}", [us for _, us in results], "{:,.0f} µs")
+        yield recall_row(f"{size}: recall at EF {width}", results[0][0], results[1][0])
+        yield ratio_row(f"{size}: CPU time per query at EF {width}", [us for _, us in results], "{:,.0f} µs")
     recall, cpu_us = run_queries(hamok, [hamok.query(vector, WIDTHS[0], "@part:{0}") for vector in queries],
                                  true_neighbors(vectors, queries, FILTER_DIVISOR))
     yield recall_row(f"{size}: recall with a filter that keeps 2 %, in {cpu_us:,.0f} µs", None, recall)
@@ -166,13 +160,12 @@ def measure_size(options, pair, count, dimension, curves):
 
 
 def measure_vectors(options, report):
-    rows, curves, count = [], {}, options.documents
+    rows, count = [], options.documents
     for dimension in DIMENSIONS:
         redis = servers.start_redis(program=options.redis_8)
         try:
             with search.running(options) as hamok:
-                rows.extend(measure_size(options, (Redis(redis), Hamok(hamok)), count, dimension, curves))
+                rows.extend(measure_size(options, (Redis(redis), Hamok(hamok)), count, dimension))
         finally:
             redis.stop()
     report.block("vectors", "Vector graphs", ["Case", "Redis 8.8", "Hamok", "Ratio"], grouped(rows))
-    report.recall_chart = recall_svg(curves)

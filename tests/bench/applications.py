@@ -1,6 +1,7 @@
-"""The programs that Hamok is made for, as loads: a job queue, locks, a rate limiter, lists and a stream.
+"""The programs that Hamok is made for, as loads: a job queue, locks, a rate limiter, lists, a stream, a cache.
 
 Every run starts from the same data, and is void unless it leaves the data that its requests must have produced."""
+import argparse
 import contextlib
 import json
 import os
@@ -17,6 +18,7 @@ from harness import build
 from harness.process import die_with_parent
 
 KEYS = 10_000
+CACHED_KEYS = 1000  # A run starts without data, and soon has all of them.
 PIPELINE = 8
 STREAM_LENGTH = 10_000
 VALUE = "x" * VALUE_SIZE
@@ -103,6 +105,25 @@ STREAM = Command("XADD", ("XADD", "events", "MAXLEN", "~", STREAM_LENGTH, "*", "
 SETS = Command("SET", ("SET", "key:__rand_int__", VALUE), check_sets, pipeline=16, keys=contenders.KEYS)
 
 
+class Cache:
+    """Four GETs to one SET on the same connections, without pipelines."""
+    name, pipeline, warm_up_rate = "Cache", 1, 30_000
+
+    def __init__(self, mix: str) -> None:
+        self.mix = mix
+
+    def load(self, node: servers.Node, requests: int) -> float:
+        words = (self.mix, "mix", node.port, requests, CLIENTS, self.pipeline, CACHED_KEYS, VALUE_SIZE)
+        done = subprocess.run([str(word) for word in words], capture_output=True, text=True, timeout=TIMEOUT_S)
+        if done.returncode != 0:
+            raise Void(f"{self.name} ended with {done.returncode}: {done.stderr.strip()[-200:]}")
+        return float(done.stdout)
+
+    @staticmethod
+    def check(node: servers.Node, requests: int) -> None:
+        expect("the number of GETs and SETs", calls(node, "get") + calls(node, "set"), requests)
+
+
 class Jobs:
     """BullMQ. One Node.js process makes all runs, so that no run pays for its start or for compiling its code."""
     name, pipeline, warm_up_rate = "BullMQ", 1, 3000
@@ -144,6 +165,12 @@ def bullmq(directory):
             yield Jobs(process)
         finally:
             process.kill()
+
+
+def chosen(options: argparse.Namespace, stack: contextlib.ExitStack) -> list:
+    """The programs that --cases names. They can be used until the stack is closed."""
+    jobs = [stack.enter_context(bullmq(options.packages))] if options.cases.search(Jobs.name) else []
+    return jobs + [one for one in (LOCKS, LIMITS, LISTS, STREAM, Cache(options.mix)) if options.cases.search(one.name)]
 
 
 def run_once(options, cluster, program, requests):

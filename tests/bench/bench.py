@@ -247,6 +247,7 @@ def measure_throughput(options, report):
 
 PARTS = {
     "workloads": workloads.measure_workloads,
+    "workloads-builds": workloads.measure_workloads_builds,
     "workloads-iops": workloads.measure_workloads_iops,
     "bulk-load": stalls.measure_bulk_load,
     "after-load": stalls.measure_after_load,
@@ -305,7 +306,8 @@ PARTS = {
 NEEDS = {"peers": ["--redis-8", "--valkey"], "etcd": ["--etcd"], "latency": ["--redis-8", "--valkey", "--etcd"],
          "workloads": ["--redis-8", "--valkey"], "vectors": ["--redis-8"], "fragmentation": ["--redis-8"],
          "cloud": ["--valkey"], "everysec": ["--redis-8"], "memory-only": ["--redis-8"],
-         "broad": ["--redis-8", "--valkey"], "vector-sets": ["--redis-8"], "libraries": ["--redis-8"]}
+         "broad": ["--redis-8", "--valkey"], "vector-sets": ["--redis-8"], "libraries": ["--redis-8"],
+         "workloads-builds": ["--beside"]}
 
 
 class Report:
@@ -434,8 +436,8 @@ def parse_options(arguments):
                         help="what to measure, of " + ",".join(PARTS))
     parser.add_argument("--beside", metavar="SERVER",
                         help="throughput: another build of hamok-server in Redis's place; "
-                             "workloads, workloads-iops, bulk-load, after-load, write-cache, slow-script, disk-space, "
-                             "everysec, search, instructions: one to compare with")
+                             "workloads-builds, workloads-iops, bulk-load, after-load, write-cache, slow-script, "
+                             "disk-space, everysec, search, instructions: one to compare with")
     parser.add_argument("--server",
                         help="measure this hamok-server, and build only the load generators (default: build-lto's)")
     parser.add_argument("--redis-8", metavar="SERVER", help="the path of Redis 8's server")

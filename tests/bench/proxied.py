@@ -67,10 +67,7 @@ def compare(options, cluster, agent, program):
 
 def measure_agent(options, report):
     with contextlib.ExitStack() as stack:
-        programs = [program for program in (applications.LOCKS, applications.LIMITS, applications.LISTS,
-                                            applications.STREAM) if options.cases.search(program.name)]
-        if options.cases.search(applications.Jobs.name):
-            programs.insert(0, stack.enter_context(applications.bullmq(options.packages)))
+        programs = applications.chosen(options, stack)
         cluster = contenders.hamok(options, 3, applications.MAXMEMORY).start()
         stack.callback(cluster.stop)
         agent = stack.enter_context(agent_for(options, [node.port for node in cluster.nodes]))

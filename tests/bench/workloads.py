@@ -1,5 +1,7 @@
-"""A job queue, locks, a rate limiter, lists and a stream, compared with Redis 8 with a replica, and others."""
+"""The loads of applications.py, compared with Redis 8 with a replica, with other servers, or with another build."""
+import argparse
 import contextlib
+from typing import Any
 
 import applications
 import cloud
@@ -11,10 +13,7 @@ from contenders import median, ratio, thousands
 
 def measure_programs(options, everyone):
     with contextlib.ExitStack() as stack:
-        commands = (applications.LOCKS, applications.LIMITS, applications.LISTS, applications.STREAM)
-        chosen = [program for program in commands if options.cases.search(program.name)]
-        if options.cases.search(applications.Jobs.name):
-            chosen.insert(0, stack.enter_context(applications.bullmq(options.packages)))
+        chosen = applications.chosen(options, stack)
         clusters = stack.enter_context(contenders.started(everyone))
         return {program.name: applications.measure(options, clusters, program) for program in chosen}
 
@@ -30,11 +29,11 @@ def report_builds(report, name, disk, cells, builds):
 
 def measure_workloads(options, report):
     pair = contenders.redis_pair(options, MAXMEMORY)
-    builds = [contenders.with_witness(build, MAXMEMORY) for build in contenders.builds(options)]
-    hamoks = [builds[0], *(contenders.hamok(options, count, MAXMEMORY) for count in reversed(options.nodes))]
+    hamoks = [contenders.with_witness(options, MAXMEMORY),
+              *(contenders.hamok(options, count, MAXMEMORY) for count in reversed(options.nodes))]
     durable = contenders.valkey(options, "always", MAXMEMORY)
     others = [*hamoks, durable, contenders.redis(options, MAXMEMORY)]
-    cells = measure_programs(options, [pair, *builds[1:], *others])
+    cells = measure_programs(options, [pair, *others])
 
     report.block("workloads", f"Throughput relative to {pair.name}",
                  ["Workload", f"{pair.name}, per second", *(one.name for one in others)],
@@ -55,9 +54,17 @@ def measure_workloads(options, report):
                   for name, runs in cells.items()],
                  "Each cell shows the throughput, and then the leader's CPU time relative to the Redis primary's.")
     for name, runs in cells.items():
-        report.compare(goals.LEADER_CPU, name, [ratio(runs[one], runs[pair], "leader_cpu_us").median for one in builds])
-    if options.beside:
-        report_builds(report, "workloads-builds", "real disk", cells, builds)
+        report.compare(goals.LEADER_CPU, name, [ratio(runs[hamoks[0]], runs[pair], "leader_cpu_us").median])
+
+
+def measure_workloads_builds(options: argparse.Namespace, report: Any) -> None:
+    layouts = [[contenders.hamok(build, count, MAXMEMORY) for build in contenders.builds(options)]
+               for count in options.nodes]
+    layouts.append([contenders.with_witness(build, MAXMEMORY) for build in contenders.builds(options)])
+    report.block("workloads-builds", "This build, relative to the other one",
+                 ["Cluster", "Workload", "Throughput", "CPU time of all nodes"],
+                 [[ours.name, name, *(ratio(runs[ours], runs[other], field).text() for field in ("rate", "cpu_us"))]
+                  for ours, other in layouts for name, runs in measure_programs(options, [ours, other]).items()])
 
 
 def measure_workloads_iops(options, report):

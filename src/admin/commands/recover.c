@@ -191,8 +191,19 @@ static void recover(bool has_yes) {
 
 /* --- After it --------------------------------------------------------------------------------- */
 
+/* The addresses of the servers that run without data, each between spaces. */
+static const char *list_empty(void) {
+    const char *list = " ";
+    for (size_t i = 0; i < cluster.view.answer_count; i++) {
+        const struct address *address = &cluster.view.answers[i].address;
+        if (survivors_runs_empty(&cluster.view, address))
+            list = formatted("%s%s ", list, address_text(address).text);
+    }
+    return list;
+}
+
 /* Returns whether the node's list has any machine that is no member. */
-static bool retire_lost(const struct node *survivor) {
+static bool retire_lost(const struct node *survivor, const char *empty) {
     const char *setup = cluster.target.setup, *lost = "";
     struct bytes list = bytes_of_text(membership_setting(&cluster, survivor, "cluster"));
     bool has_any = false;
@@ -203,7 +214,7 @@ static bool retire_lost(const struct node *survivor) {
             continue;
         has_any = true;
         const char *name = formatted("%s", address_text(&address).text);
-        if (survivors_runs_empty(&cluster.view, &address)) {
+        if (strstr(empty, formatted(" %s ", name)) != NULL) {
             progress("%s runs without data, and joins by itself. Wait for it with: %s", name,
                      HAMOK("add", name, cluster.view.shard_count > 1 ? "--shard-of" : NULL,
                            survivor->name));
@@ -245,10 +256,10 @@ static void convert_folder(const char *setup, const struct node *node) {
 }
 
 /* False if the group has grown since, and nothing was left to do. */
-static bool finish(const struct node *node) {
+static bool finish(const struct node *node, const char *empty) {
     const char *setup = cluster.target.setup, *name = formatted("%s", node->name);
     if (setup != NULL && setup_is_witness(setup, node->address.host)) convert_folder(setup, node);
-    if (!retire_lost(node) && cluster.view.shards[node->shard].count > 1) return false;
+    if (!retire_lost(node, empty) && cluster.view.shards[node->shard].count > 1) return false;
     membership_choose(&cluster, node->shard);
     await_slots();
     membership_store(&cluster);
@@ -260,13 +271,17 @@ static bool finish(const struct node *node) {
     return true;
 }
 
-/* A survey invalidates pointers into the view, but keeps the order of the nodes as a rule. */
+/* A server that joins during a survey may seem neither empty nor a member, so two are combined.
+ * A survey invalidates pointers into the view, but keeps the order of the nodes as a rule. */
 static bool finish_all(void) {
+    const char *earlier = list_empty();
+    membership_refresh(&cluster, INT64_MAX);
+    const char *empty = formatted("%s%s", earlier, list_empty());
     bool has_any = false;
     for (size_t i = 0; i < cluster.view.node_count; i++) {
         const struct node *node = &cluster.view.nodes[i];
         if (node->serves && answer_has(node->answer, "raft_recovered", "1"))
-            has_any |= finish(node);
+            has_any |= finish(node, empty);
     }
     return has_any;
 }

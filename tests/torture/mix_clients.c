@@ -49,9 +49,11 @@ struct mix_clients {
     struct history history;
 };
 
-/* Not generated: commands that connect to an address, stop a node or change the membership. */
+/* Not generated: commands that connect to an address, stop a node or change the membership, and
+ * AGENT RESUME, after which the replies are no longer RESP. */
 static bool is_generated(const struct command *command) {
-    static const char *const excluded[] = {"shutdown", "raft|crash", "raft|remove", "raft|leave"};
+    static const char *const excluded[] = {"shutdown", "raft|crash", "raft|remove", "raft|leave",
+                                           "agent|resume"};
     for (size_t i = 0; i < COUNT_OF(excluded); i++)
         if (strcmp(command->name, excluded[i]) == 0) return false;
     const char *arguments = command->arguments == NULL ? "" : command->arguments;

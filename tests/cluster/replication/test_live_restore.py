@@ -180,7 +180,7 @@ def test_every_command_on_data_is_refused():
             on_data = {"+readonly", "+write"} & set(flags) or first_key > 0 or name.startswith(("function|", "fcall"))
             if not on_data or "+pubsub" in flags or name in passing:
                 continue
-            words = name.split("|")
+            words = ["once", "token", "del", "key"] if name == "once" else name.split("|")
             tried.append((name, str(client.do(*words, *["0"] * (abs(arity) - len(words))))))
         check(len(tried) > 300, f"{len(tried)} commands were tried")
         expect([row for row in tried if not row[1].startswith("-LOADING")], [], "the commands that ran")

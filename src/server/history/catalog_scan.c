@@ -18,7 +18,7 @@
 #include "src/server/disk/own_files.h"
 #include "storages/core/keyspace/storages.h"
 
-enum { SEGMENT_HEAD_SIZE = 4096 };
+enum { SEGMENT_HEAD_SIZE = 4096, PIECE_SIZE = 64 };
 #define SNAPSHOT_PREFIX "snapshot-"
 
 struct scan {
@@ -78,8 +78,10 @@ static bool parse_snapshot(const struct identity *identity, struct bytes bytes,
     struct rdb_reader *reader =
         rdb_reader_create(&(struct rdb_read_options){.storages = scratch, .mode = RDB_LITERAL});
     struct snapshot_head head;
-    (void)!rdb_reader_feed(reader,
-                           bytes); /* Corruption after the header is the loader's to find. */
+    /* It stops before the keys, because this thread would keep slabs for their sizes. Corruption
+     * after the header is the loader's to find. */
+    for (size_t at = 0; at < bytes.size && !rdb_reader_head_is_read(reader); at += PIECE_SIZE)
+        (void)!rdb_reader_feed(reader, bytes_slice(bytes, at, PIECE_SIZE));
     bool is_usable = snapshot_head_read(reader, &head) == ERROR_NONE;
     if (is_usable) {
         file->index = head.position.index;

@@ -1,6 +1,6 @@
 /* search_model_match.c: evaluates a query on one document after another. See search_model.h.
  *
- * "Evaluation" in docs/internals/search.md has the rules for scores, proximity and order. */
+ * docs/internals/search.md#scores has the rules for scores, proximity and order. */
 #include "tests/unit/search/search_model.h"
 
 #include <ctype.h>

@@ -21,7 +21,6 @@ pytestmark = [pytest.mark.no_sanitizers, pytest.mark.http]
 
 MONITORING = build.ROOT / "scripts/monitoring"
 PAGE = build.ROOT / "docs/reference/metrics.md"
-DESCRIBED_AS_INFO_FIELDS = ("hamok_witness_", "hamok_slot", "hamok_gateway_")
 PRIVATE = "private"
 REPLICA_SERIES_MAX = 32
 
@@ -213,19 +212,15 @@ def test_files_name_existing_metrics(text):
         expect(set(re.findall(r"\bHamok[A-Z]\w+", path.read_text())), alerts, f"the alerts in {path.name}")
 
 
-def names_of(text, prefixes):
-    return textwrap.fill(", ".join(f"`{name}`" for name, _, _ in families(text) if name.startswith(prefixes)), 120)
+def names_of(text, prefix):
+    return textwrap.fill(", ".join(f"`{name}`" for name, _, _ in families(text) if name.startswith(prefix)), 120)
 
 
 def reference_page(text):
-    rows = [f"| `{name}`{' (histogram)' if kind == 'histogram' else ''} | {meaning} |"
-            for name, kind, meaning in families(text) if not name.startswith(("redis_", *DESCRIBED_AS_INFO_FIELDS))]
-    blocks = {"hamok_": "\n".join(["| Metric | Meaning |", "|---|---|", *rows]), "redis_": names_of(text, "redis_"),
-              "INFO": "\n\n".join(names_of(text, prefix) for prefix in DESCRIBED_AS_INFO_FIELDS)}
     page = PAGE.read_text()
-    for title, block in blocks.items():
-        head, marker, rest = page.partition(f"<!-- {title} -->\n")
-        page = f"{head}{marker}\n{block}\n\n{rest[rest.index('<!-- END -->'):]}"
+    for prefix in ("hamok_", "redis_"):
+        head, marker, rest = page.partition(f"<!-- {prefix} -->\n")
+        page = f"{head}{marker}\n{names_of(text, prefix)}\n\n{rest[rest.index('<!-- END -->'):]}"
     return page
 
 

@@ -26,10 +26,10 @@ def test_readme(shell):
 @pytest.mark.heavy
 @pytest.mark.full
 def test_hamok_library(shell):
-    page = "docs/reference/library-examples.md"
-    (start,), steps = Section(page, "The Hamok library's methods: examples").steps(), []
+    page = "docs/reference/library.md"
+    (start,), steps = Section(page, "The Hamok library's methods as commands").steps(), []
     programs = {"room.py": "Emitter", "events.py": "Events of maps, queues and records"}
-    for heading in ("Map", "Queue", "Record", *programs.values()):
+    for heading in programs.values():
         steps += Section(page, heading).steps()
     (shell.directory / "bin/python3").symlink_to("/usr/bin/python3")  # which has redis-py
     with local_cluster(shell, start) as ports:

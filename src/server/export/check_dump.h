@@ -1,5 +1,5 @@
 /* check_dump.h: hamok-server --check-dump FILE. It reads the whole file as a restore would, keeps
- * no keys, and prints the lines that docs/reference/raft-commands.md lists. */
+ * no keys, and prints the lines that docs/reference/raft-commands.md explains. */
 #pragma once
 
 #include "storages/snapshot/rdb_read.h"

@@ -449,7 +449,7 @@ static void write_conf_page(void) {
     for (size_t i = 0; i < COUNT_OF(lines); i++) {
         if (lines[i].title != NULL)
             put_section(lines[i].title);
-        else if (works(lines[i].id))
+        else if (lines[i].summary != NULL && works(lines[i].id))
             put_directive(lines[i].id, lines[i].summary);
     }
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
@@ -493,7 +493,7 @@ static void write_descriptions(void) {
     const char *section = "";
     for (size_t i = 0; i < COUNT_OF(lines); i++) {
         if (lines[i].title != NULL) section = lines[i].title;
-        if (lines[i].title != NULL || !works(lines[i].id)) continue;
+        if (lines[i].summary == NULL || !works(lines[i].id)) continue;
         const struct config_row *row = &config_rows[lines[i].id];
         struct buffer values = accepted_values(row), standard = default_value(lines[i].id);
         printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\n", section, row->name,

@@ -7,6 +7,7 @@ usage: directives.py WRITE_MANUAL --write
   --write       updates the pages
 """
 import collections
+import itertools
 import pathlib
 import re
 import subprocess
@@ -16,7 +17,7 @@ import textwrap
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 # Their flags or notes do not tell the whole story, so configuration.md describes them in prose.
 DESCRIBED_IN_PROSE = {"databases", "dbfilename", "maxmemory", "requirepass"}
-SCOPES = {"CLUSTER": "Cluster setting.", "NODE": "Node setting.", "START-UP": "Start-up setting."}
+SCOPES = {"CLUSTER": "cluster setting", "NODE": "node setting", "START-UP": "start-up setting"}
 SPECIAL_SCOPE = "See [special cases](configuration.md#special-cases)."
 
 
@@ -25,30 +26,21 @@ def read_table(write_manual, table):
     return [row.split("\t") for row in rows.splitlines()]
 
 
-def read_lists(write_manual):
-    """{list: {reason: [name, ...]}}. The reason is empty for a directive that has an effect."""
-    lists = collections.defaultdict(lambda: collections.defaultdict(list))
-    for title, name, reason in read_table(write_manual, "rows"):
-        if name not in DESCRIBED_IN_PROSE:
-            lists[title][reason].append(name)
-    return lists
-
-
 def wrap(text, indent="  "):
     return textwrap.wrap(text, 120, subsequent_indent=indent, break_on_hyphens=False)
 
 
-def render_list(names_by_reason):
-    lines = []
-    for reason, names in names_by_reason.items():
-        quoted = ", ".join(f"`{name}`" for name in sorted(names))
-        lines += wrap(f"* {quoted}: {reason}.") if reason else wrap(quoted, "")
-    return lines
+def render_list(rows, title):
+    """Only the names: the server log and the man page say why a directive is ignored or rejected."""
+    names = sorted(name for kind, name, _ in rows if kind == title and name not in DESCRIBED_IN_PROSE)
+    return wrap(", ".join(f"`{name}`" for name in names), "")
 
 
-def render_values(values):
-    """Leaves out what the page's introduction says of all directives."""
-    if re.fullmatch(r"|yes or no|a (number|size) of at least 0", values):
+def render_values(values, summary):
+    """Leaves out the range of a port, that a number is not negative, and choices that the summary names."""
+    if all(choice in re.findall(r"[\w.-]*\w", summary) for choice in re.split(", | or ", values)):
+        return ""
+    if re.fullmatch(r"|yes or no|a (number|size) of at least 0|a number from 0 to 65535", values):
         return ""
     if minimum := re.fullmatch(r"a (?:number|size) of at least (-?\d+)", values):
         return f"Minimum: {minimum[1]}."
@@ -57,17 +49,26 @@ def render_values(values):
     return f"Takes {values}."
 
 
-def render_descriptions(rows):
-    lines, last_section = [], None
-    for section, name, alias, scope, values, default, summary in rows:
-        if section != last_section:
-            lines += ["", f"## {section}", ""]
-            last_section = section
+def render_section(rows):
+    lines, as_in_redis = [], collections.defaultdict(list)
+    for _, name, alias, scope, values, default, summary in rows:
+        if summary.startswith("As in Redis or Valkey."):
+            as_in_redis[scope].append(f"`{name}`" + (f" (`{default}`)" if default else ""))
+            continue
         title = f"**`{name}`**" + (f" (alias `{alias}`)" if alias else "")
-        facts = [default and f"Default: `{default}`.", render_values(values),
-                 SPECIAL_SCOPE if name in DESCRIBED_IN_PROSE else SCOPES[scope]]
-        lines += wrap(f"* {title}: " + re.sub(r"[_*<$]", r"\\\g<0>", summary) + "<br>")
-        lines += wrap("  " + " ".join(filter(None, facts)))
+        kind = "" if scope == "NODE" else f"*{SCOPES[scope].capitalize()}.*"
+        facts = [re.sub(r"[_*<$]", r"\\\g<0>", summary), default and f"Default: `{default}`.",
+                 render_values(values, summary), SPECIAL_SCOPE if name in DESCRIBED_IN_PROSE else kind]
+        lines += wrap(f"* {title}: " + " ".join(filter(None, facts)))
+    for scope, names in as_in_redis.items():
+        lines += wrap(f"* **As in Redis, {SCOPES[scope]}s:** {', '.join(names)}.")
+    return lines
+
+
+def render_descriptions(rows):
+    lines = []
+    for section, members in itertools.groupby(rows, key=lambda row: row[0]):
+        lines += ["", f"## {section}", "", *render_section(members)]
     return [*lines, ""]
 
 
@@ -81,12 +82,10 @@ def with_blocks(page, blocks):
 
 def outdated_pages(write_manual):
     """Yields the path and the correct text of each."""
-    lists = read_lists(write_manual)
-    # The server log and the man page give the reasons.
-    lists["WITHOUT EFFECT"] = {"": [name for names in lists["WITHOUT EFFECT"].values() for name in names]}
+    rows = read_table(write_manual, "rows")
     blocks_by_page = {
         "docs/reference/configuration.md":
-            {title: render_list(lists[title]) for title in ("CLUSTER", "WITHOUT EFFECT", "REJECTED")},
+            {title: render_list(rows, title) for title in ("CLUSTER", "WITHOUT EFFECT", "REJECTED")},
         "docs/reference/directive-list.md":
             {"DIRECTIVES": render_descriptions(read_table(write_manual, "descriptions"))},
     }

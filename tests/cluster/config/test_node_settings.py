@@ -164,3 +164,21 @@ def test_info_tells_of_the_files(directory):
         folder.rename(directory / "moved")
         await_fact(lambda: client.info("config_file_writable") == "0", "without its directory")
         check(client.ask("CONFIG REWRITE").startswith("-ERR"), "CONFIG REWRITE agrees")
+
+
+def test_unlisted_directives_keep_working():
+    """Only tests need these, so the manual omits them. A release has documented them, so files may have them."""
+    in_file = {"raft-inflight-batches": "7", "raft-inflight-bytes": "2097152", "raft-log-memory": "3145728",
+               "raft-snapshot-memory": "131072"}
+    as_options = {"raft-give-up-timeout": "31000", "raft-sealed-timeout": "61000", "raft-output-pause": "4096"}
+    write_manual = build.DIRECTORY / "src/manual/write_manual"
+    pages = (subprocess.check_output([write_manual, "conf"], text=True).replace("\\-", "-"),
+             (build.ROOT / "docs/reference/directive-list.md").read_text(encoding="utf-8"))
+    options = [word for name, value in as_options.items() for word in (f"--{name}", value)]
+    with with_files(1, options, [f"{name} {value}" for name, value in in_file.items()]) as (node,):
+        shown = node.do("CONFIG", "GET", "raft-*")
+        for name, value in (in_file | as_options).items():
+            expect(shown[shown.index(name) + 1], value, name)
+            check(all("raft-secret" in page and name not in page for page in pages), f"no page lists {name}")
+        expect(node.do("CONFIG", "SET", "raft-snapshot-memory", "1mb"), "+OK", "CONFIG SET")
+        expect(node.do("CONFIG", "GET", "raft-snapshot-memory")[1], "1048576", "the new value")

@@ -47,6 +47,19 @@ for db = 0, 15 do
     end
 end"""
 
+# Redis 7.0 lets XSETID lower a stream's last ID below a deleted entry, but cannot load the XSETID that a rewrite
+# writes for that stream. This raises the last ID of the streams in database 11 for which it refuses that command.
+RAISE_STREAM_IDS = b"""
+redis.call('select', 11)
+redis.setresp(3)
+for _, key in ipairs(redis.call('scan', 0, 'count', 1000000, 'type', 'stream')[2]) do
+    local info = redis.call('xinfo', 'stream', key).map
+    local deleted = info['max-deleted-entry-id']
+    if redis.pcall('xsetid', key, info['last-generated-id'], 'maxdeletedid', deleted).err then
+        redis.call('xsetid', key, deleted)
+    end
+end"""
+
 
 def encode(*commands):
     return b"".join(sides.encode(corpus.split_words(command)) for command in commands)
@@ -147,6 +160,8 @@ class Source:
         self.folder = os.path.join(redis.directory, "appendonlydir")
         self.admin = corpus.Client(self.address, 2)
         self.admin.ask("PING")
+        self.trials = Connection(redis)
+        self.trials.ask("SELECT 11")
         (self.increment,) = glob.glob(f"{self.folder}/*.incr.aof")
         self.archived_size = 0
 
@@ -176,7 +191,9 @@ class Source:
         return data + b"".join(encode(f"SELECT {db}", "FLUSHDB") for db in USED_DATABASES)
 
     def rewrite(self):
-        self.ask([[b"BGREWRITEAOF"]])
+        self.flush()
+        reply, _ = self.ask([[b"EVAL", RAISE_STREAM_IDS, b"0"], [b"BGREWRITEAOF"]])
+        check(reply[0] != b"-", f"the streams' IDs are raised: {reply}")
         await_fact(lambda: not os.path.exists(self.increment), "the AOF is rewritten")
 
 
@@ -222,9 +239,18 @@ def test_corpus():
         check(compare_import(source.aof(), "corpus") > 2000, "the corpus leaves thousands of values")
 
 
-def may_be_unlogged(asked):
-    """If all its operations overflow, Redis 7.0 creates the key of a BITFIELD without logging that."""
-    return {b"bitfield", b"fail"} <= {word.lower() for word in asked.words}
+def with_logged_key(trials, asked):
+    """If all its writes overflow, Redis 7.0 creates the key of a BITFIELD without logging that, and later commands of
+    the AOF fail in Redis too. So the key of such a call is created first. `trials` is a client of database 11."""
+    words = [word.lower() for word in asked.words]
+    if asked.name != "bitfield" or b"fail" not in words:
+        return [asked]
+    key, *operations = asked.words[words.index(b"bitfield") + 1:]
+    results = trials.do("BITFIELD", "trial", *operations)
+    trials.ask("DEL trial")
+    if isinstance(results, list) and 0 < results.count(None) == words.count(b"set") + words.count(b"incrby"):
+        return [Asked([b"SET", key, b"\0", b"NX"]), asked]
+    return [asked]
 
 
 def run_sequence(source, client, title, steps):
@@ -233,7 +259,7 @@ def run_sequence(source, client, title, steps):
     stores, batch = UnorderedStores(), []
     source.flush()
     for step in steps:
-        batch += [asked for asked in step if not may_be_unlogged(asked)]
+        batch += [each for asked in step for each in with_logged_key(source.trials, asked)]
         if step is steps[-1] or any(asked.name in ("sort", "exec") for asked in step):
             send_all(client, [asked.words for asked in batch])
             if unordered := stores.destinations(batch, sides.read(client, len(batch))):
@@ -278,6 +304,25 @@ def test_sort_with_equal_weights():
         source = Source(redis)
         run_sequence(source, sides.Side("redis", redis.address).client(2), "sorts", steps)
         expect(compare_import(source.aof(), "sorts"), 2, "the sorted set and the list with a specified order")
+
+
+def test_bitfield_that_overflows():
+    lines = ["BITFIELD k1 OVERFLOW FAIL INCRBY u2 100 9", "RENAME k1 k2",
+             "BITFIELD k3 OVERFLOW FAIL SET u2 0 1 INCRBY u2 100 9"]
+    with RedisServer(*Source.SETTINGS) as redis:
+        source = Source(redis)
+        run_sequence(source, sides.Side("redis", redis.address).client(2), "bits", [[*map(Asked.text, lines)]])
+        expect(compare_import(source.aof(), "bits"), 2, "the renamed key and the one that a write has changed")
+
+
+def test_stream_id_below_a_deleted_entry():
+    lines = ["XADD x1 5-0 f v", "XDEL x1 5-0", "XSETID x1 2-0", "XADD x1 3-0 f v"]
+    with RedisServer(*Source.SETTINGS) as redis:
+        source = Source(redis)
+        run_sequence(source, sides.Side("redis", redis.address).client(2), "ids", [[*map(Asked.text, lines)]])
+        expect(compare_import(source.aof(), "ids"), 1, "the stream")
+        source.rewrite()
+        expect(compare_import(source.aof(), "ids, rewritten"), 1, "the stream")
 
 
 def test_approximate_trimming():

@@ -91,9 +91,7 @@ def limited_shards(*limits_mb):
 
 
 def pipeline(client, commands):
-    unsent = memoryview(b"".join(request(*command) for command in commands))
-    while unsent:  # The timeout of sendall() would apply to the whole pipeline, and not to each wait.
-        unsent = unsent[client.socket.send(unsent):]
+    client.socket.sendall(b"".join(request(*command) for command in commands))
     return [client.read() for _ in commands]
 
 

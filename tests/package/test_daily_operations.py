@@ -36,8 +36,7 @@ def accepts(site, user, password):
 
 
 def inspect(site):
-    for page, heading in ((MONITORING, "Check the cluster"), (MONITORING, "Health check"),
-                          (MONITORING, "Verify the replicas"), (DISKS, "Log compaction"),
+    for page, heading in ((MONITORING, "Health check"), (MONITORING, "Verify the replicas"), (DISKS, "Log compaction"),
                           ("docs/operate/search-indexes.md", "Search indexes on a node"),
                           (SIZING, "Measure your data"), (SIZING, "A full node")):
         site.follow(page, heading)

@@ -1,4 +1,5 @@
-/* ping.c: reads a node's reply to AGENT PING, and its list of members. */
+/* ping.c: reads a node's reply to AGENT PING: its role, the cluster's ID, the node's ID and, if the
+ * connection is logged in, the client addresses of the data nodes. */
 #include "base/number.h"
 #include "src/agent/core/agent_internal.h"
 

@@ -2,7 +2,8 @@
  * applies committed entries and runs the reads whose index is applied.
  *
  * Three things wait for the end of the event-loop iteration: sealing, so that its commands share
- * one entry; on a follower, applying what a packet committed; and on a leader, a slow apply. */
+ * one entry; on a follower, applying what a packet committed; and on a leader, a slow apply.
+ * Postponing the leader's fast applies too would be slower. */
 #include "src/replica/consensus/held_writes.h"
 #include "src/replica/consensus/large_entries.h"
 #include "src/replica/node_internal.h"

@@ -373,6 +373,9 @@ static uint64_t class_logical_size(const void *value) {
     return logical_overhead(size) + packed_set_bytes(as_packed(set));
 }
 
+/* A small set has the logical size of a table in either form, because the form is node-local. The
+ * *surplus* is the part of that size which the packed form does not take. A set that outgrows that
+ * form loses its surplus and allocates it, which allowance.c counts as growth. */
 static uint64_t class_surplus(const void *value) {
     if (set_is_integers(value) || !is_packable(value)) return 0;
     uint64_t size = set_size(value);

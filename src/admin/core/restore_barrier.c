@@ -67,6 +67,9 @@ static struct contents read_contents(const struct bytes *states, uint8_t count) 
     return contents;
 }
 
+/* Also decides what a repetition does. Intact data gets a safety backup first. If a shard lacks its
+ * data, all load again. If all have loaded the wanted file, they only resume. If some already
+ * serve, the others resume too, and a different or incomplete file then needs a new restore. */
 static enum barrier_step choose_step(struct barrier *barrier, struct contents contents,
                                      uint8_t count) {
     if (contents.missing > 0) return BARRIER_HOLD;

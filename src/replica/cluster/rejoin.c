@@ -18,7 +18,9 @@ static bool is_voter(const struct member *member) {
 
 static const uint64_t burst_us = (uint64_t)REJOIN_BURST * REJOIN_INTERVAL_US;
 
-/* A leaky bucket. It follows the log, so it also counts the nodes that other members admit. */
+/* A leaky bucket. It follows the log, so it also counts the nodes that other members admit, but
+ * only those after this one. It thus slows down a node that is wiped in a loop, and not a rolling
+ * wipe, whose members are all new. */
 void rejoin_count_ids(struct replica *replica) {
     if (!raft_members_are_committed(replica->raft)) return;
     struct id_rate *rate = &replica->membership->id_rate;

@@ -75,8 +75,9 @@ static int64_t present_free(const struct replica *replica, uint32_t node) {
     return smaller(larger(expected, least), report->free_bytes);
 }
 
-/* How much more `absent` needs than `node`, for the same data. It is taken from the log, so that
- * all nodes assume the same. */
+/* How much more `absent` needs than `node`, for the same data: RLIMIT_DATA also counts about 20 MB
+ * of thread stacks and other pages that are never touched. The amount is taken from the log, so
+ * that all nodes assume the same. */
 static int64_t untouched_beyond(const struct replica *replica, uint32_t absent, uint32_t node) {
     const struct memory_limit *logged = &storages_meter(replica->storages)->limit;
     if (absent != logged->node) return 0;

@@ -27,6 +27,7 @@ bool large_entries_make_room(struct replica *replica, uint64_t bytes) {
     if (large_entries_measure_room(replica, bytes) >= bytes) return true;
     if (replica->raft != NULL) {
         raft_shorten_tail(replica->raft, 0);
+        /* The commit of the entries that it holds may depend on the new one. */
         if (config->is_witness) raft_drop_bodies(replica->raft, CHUNK_SIZE);
     }
     if (config->make_room != NULL) config->make_room(config->driver, bytes);

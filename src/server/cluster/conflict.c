@@ -61,6 +61,7 @@ static bool check_list(struct server *server) {
     if (text[0] == '\0') text = CONFIG_STRING(&server->config, JOIN);
     struct founding_address list[RAFT_NODES_MAX], rival = {0};
     uint32_t count;
+    /* The list of a recovered node still names the members of its old cluster. */
     if (conflict->is_recovered || !shard_contact_is_single_node(server) ||
         founding_parse_list(bytes_of_text(text), list, &count) != ERROR_NONE)
         count = 0;

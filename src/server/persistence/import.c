@@ -253,7 +253,8 @@ static void log_skipped_modules(const struct import *import, const struct module
                  "Skipped the empty records of these modules in %s: %s", import->name, names->text);
 }
 
-/* The default, `strict`, applies only to a running cluster. */
+/* The default, `strict`, applies only to a running cluster, whose replicated setting does not
+ * record whether it was given. */
 static bool tries_unknown_versions(const struct config *config) {
     return CONFIG_IS_ON(config, RDB_VERSION_CHECK) || !CONFIG_IS_GIVEN(config, RDB_VERSION_CHECK);
 }

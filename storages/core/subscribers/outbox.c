@@ -109,6 +109,8 @@ void outbox_share_receivers(struct outbox *outbox, uint32_t count) {
     outbox->count -= count - 1;
 }
 
+/* Notes exist on some nodes only, so their memory cannot stop a script. Beyond the limit they are
+ * dropped, and clients get one invalidation of all keys instead. */
 static bool note(struct outbox *outbox, enum letter_kind kind, struct bytes key, struct bytes text,
                  uint64_t origin, uint64_t client) {
     if (UNLIKELY(outbox->note_bytes > NOTE_BYTES_MAX) && kind != LETTER_USERS) {

@@ -183,6 +183,7 @@ struct cursor *cursors_add(struct cursors *cursors, const struct schema *schema,
     return pin(cursor);
 }
 
+/* The schema must be the cursor's, so the permission check for the named index also covers it. */
 struct cursor *cursors_open(struct cursors *cursors, const struct schema *schema, uint64_t id) {
     struct cursor *cursor = cursors == NULL ? NULL : find(cursors, id);
     return cursor == NULL || cursor->is_deleted || cursor->schema != schema ? NULL : pin(cursor);

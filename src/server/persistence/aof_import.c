@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "src/server/disk/known_dumps.h"
@@ -162,6 +163,31 @@ static bool has_no_writer(const char *path) {
     close(fd);
     errno = reason;
     return is_granted;
+}
+
+/* NFS and SMB also return EAGAIN for a file that their server has not delegated. */
+static bool is_on_network(const char *path) {
+    static const uint32_t nfs = 0x6969, cifs = 0xff534d42, smb2 = 0xfe534d42;
+    struct statfs system;
+    if (statfs(path, &system) != 0) return true;
+    uint32_t type = (uint32_t)system.f_type;
+    return type == nfs || type == cifs || type == smb2;
+}
+
+bool aof_import_check_writers(const struct server *server, const struct buffer *parts,
+                              struct buffer *error) {
+    if (CONFIG_STRING(&server->config, REPLICAOF)[0] != '\0') return true;
+    for (size_t at = 0; at < parts->size; at += sizeof(struct aof_part)) {
+        const char *path = ((const struct aof_part *)(void *)(parts->data + at))->name;
+        if (has_no_writer(path) || errno != EAGAIN || is_on_network(path)) continue;
+        buffer_append_format(error,
+                             "another process has %s/%s open for writing, so an import would lack "
+                             "its later writes: stop that Redis first, or for a trial copy its "
+                             "files and choose that --dir",
+                             server->directory, path);
+        return false;
+    }
+    return true;
 }
 
 static void warn_of_writer(const struct server *server, const char *path, int reason) {

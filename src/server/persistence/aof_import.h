@@ -23,6 +23,11 @@ bool aof_import_choose(struct server *server, struct buffer *error) MUST_USE;
 bool aof_import_parts(const char *name, struct buffer *parts, uint64_t *size,
                       struct buffer *wrong) MUST_USE;
 
+/* False, with the remedy, if a Redis is certainly still writing to one of these parts, and this
+ * node is not configured to get the later writes as a replica. */
+bool aof_import_check_writers(const struct server *server, const struct buffer *parts,
+                              struct buffer *error) MUST_USE;
+
 /* For last_run_retire_aof(). An AOF that a running Redis may have open is left alone, because that
  * server has the later writes. A failure is only logged. */
 void aof_import_retire(const struct server *server);

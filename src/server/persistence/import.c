@@ -466,6 +466,7 @@ static bool read_log(struct import *import) {
         buffer_clear(&wrong);
         return false;
     }
+    if (!aof_import_check_writers(import->server, &import->parts, import->error)) return false;
     import->log_reader = aof_reader_create(import->storages, import->server->registry);
     if (tries_unknown_versions(&import->server->config))
         aof_reader_relax_version_check(import->log_reader);

@@ -352,12 +352,33 @@ def test_first_write_in_the_second_run(form, is_renamed_back):
     check("OUTDATED AOF" in refusal(redis), "Redis does not serve the old data")
 
 
-def start_beside_redis():
+def new_node_beside_redis():
     redis, node = redis_files("old"), new_node("--appendonly", "yes")
     expect(read_from_redis(redis), "old", "Redis runs")
     set_option(node, "--dir", redis.directory)
+    return node, redis
+
+
+def test_aof_of_a_running_redis():
+    node, redis = new_node_beside_redis()
+    subprocess.run([*node.command, "--check-config"], check=True, capture_output=True, timeout=PATIENCE_SECONDS)
+    find(r"incr.aof open for writing.* stop that Redis", refusal(node))
+    with Connection(redis) as client:
+        client.do("SET", "key", "new")
+    stop(redis)
     start(node)
-    expect(node.do("GETSET", "key", "trial"), "old", "the import")
+    expect(node.do("GET", "key"), "new", "the last write of Redis")
+
+
+def start_beside_redis():
+    """Only a replica may import the AOF of a running Redis, because it gets the later writes."""
+    node, redis = new_node_beside_redis()
+    with Connection(redis) as client:
+        client.do("CONFIG", "SET", "repl-diskless-sync-delay", "0")
+    node.command += ["--replicaof", *map(str, redis.address)]
+    start(node)
+    wait_until(lambda: "master_link_status:up" in node.do("INFO", "replication"), "the sync", [node])
+    expect([node.do("REPLICAOF", "NO", "ONE"), node.do("GETSET", "key", "trial")], ["+OK", "old"], "the import")
     return node, redis
 
 

@@ -25,6 +25,12 @@ def write_lines(path, lines):
         file.write("".join(line + "\n" for line in lines))
 
 
+def write_acl_file(path, lines):
+    """It always names `default`. Otherwise ACL LOAD would keep a requirepass in Hamok, and drop it in Redis."""
+    has_default = any(line.startswith("user default ") for line in lines)
+    write_lines(path, [*FIXED_USERS, *lines, *([] if has_default else ["user default on nopass ~* &* +@all"])])
+
+
 class Side:
     """A subclass starts its servers, and sets `address`, `remote_address` and `acl_path`."""
 
@@ -37,7 +43,7 @@ class Side:
     def user_lines(self):
         """The lines for one server's configuration file, and the path of its ACL file."""
         path = os.path.join(scope.directory(), "users.acl")
-        write_lines(path, FIXED_USERS)
+        write_acl_file(path, [])
         return [f"aclfile {path}"] if self.has_acl_file else FIXED_USERS, path
 
     # --- connections ---
@@ -166,7 +172,7 @@ class Side:
                 self.read(letter, 1)
 
     def on_write_acl_file(self, _, *lines):
-        write_lines(self.acl_path, [*FIXED_USERS, *(line.decode() for line in lines)])
+        write_acl_file(self.acl_path, [line.decode() for line in lines])
 
     def on_failover(self, _, distance):
         pass

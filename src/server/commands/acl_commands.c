@@ -311,8 +311,11 @@ static void finish_load(struct file_work *work, struct command_call *call) {
     log_arguments_add(arguments, BYTES("users"));
     log_arguments_add(arguments, BYTES("all"));
     log_arguments_add(arguments, is_open ? BYTES("allchannels") : BYTES("resetchannels"));
+    /* A file that merely omits "default" must not open a node that has a requirepass. */
+    struct bytes password =
+        server_lets_in(server) ? BYTES("") : CONFIG_BYTES(&server->config, REQUIREPASS);
     if (work->has_succeeded && user_files_read_text(work->path.data, buffer_bytes(&work->text), &by,
-                                                    arguments, &work->error)) {
+                                                    password, arguments, &work->error)) {
         log_arguments_end(arguments);
         startup_driver_note_acl_load(server, buffer_bytes(&work->text));
         call->instead = command_by_id(call->registry, COMMAND_ID_RAFT_USERS);

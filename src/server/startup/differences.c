@@ -50,12 +50,8 @@ static bool password_differs(const struct step *step, bool logs) {
     bool is_overridden = configured_line(files, BYTES("default")) != NULL;
     bool is_accepted = user_accepts(&user, configured_password(files));
     user_clear(&user);
-    if (!is_open && is_accepted && (is_overridden || !files->has_acl_file)) return false;
-    if (logs && is_accepted && !is_open)
-        step_log(step, LOG_LEVEL_WARNING,
-                 "Insecure: the default user has the password of requirepass, but loses it at the "
-                 "next ACL LOAD: add user default with that password to the aclfile");
-    else if (logs)
+    if (!is_open && is_accepted) return false;
+    if (logs)
         step_log(step, LOG_LEVEL_WARNING,
                  "Without effect: requirepass (the cluster's default user %s; %s)",
                  is_open ? "needs no password" : "does not accept it",

@@ -198,10 +198,19 @@ def test_users_are_added_changed_and_removed():
 def test_overridden_password_is_a_warning():
     with cluster(1, "requirepass p", f"user default on >q {ALL}") as (node,):
         await_fact(lambda: "Without effect: requirepass" in log(node), "beside a line for the default user")
-        edit(node, "requirepass p")
+
+
+def test_acl_load_keeps_requirepass():
+    with cluster(1, "requirepass p") as (node,):
         edit(node, "requirepass p", "aclfile users.acl")
-        await_fact(lambda: "loses it at the next ACL LOAD" in log(node), "beside an ACL file without that user")
-        expect((is_open(node), do(node, "ACL LOAD"), is_open(node)), (False, "+OK", True), "which is true")
+        for line, wanted in ((f"user a on >1 {ALL}", (["p"], False)),
+                             (f"user default on >q {ALL}", (["q"], False)),
+                             ("", (["p"], False)),
+                             (f"user default on nopass {ALL}", ([], True)),
+                             ("", ([], True))):
+            write(node, line, name="users.acl")
+            expect(do(node, "ACL LOAD"), "+OK", "ACL LOAD")
+            expect((logins(node, "p", "q"), is_open(node)), wanted, f"after loading {line!r}")
 
 
 def test_password_applies_when_the_acl_file_goes():

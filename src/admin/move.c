@@ -127,15 +127,15 @@ bool move_replica_address(const struct move *move, struct bytes line, struct add
     return true;
 }
 
-const char *move_record_path(const struct move *move) {
+const char *move_record_path(const struct move *move, const char *kind) {
     const char *directory = move->target->setup != NULL ? move->target->setup : ".";
     const struct address *source = &move->redis.endpoint.address;
     if (access(directory, R_OK | W_OK | X_OK) != 0) return NULL;
-    return formatted("%s/followed-%s-%u.txt", directory, source->host, source->port);
+    return formatted("%s/%s-%s-%u.txt", directory, kind, source->host, source->port);
 }
 
 void move_record(const struct move *move, struct bytes info) {
-    const char *record = move_record_path(move);
+    const char *record = move_record_path(move, "followed");
     if (record != NULL) file_replace(record, info);
 }
 

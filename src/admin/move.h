@@ -45,9 +45,9 @@ const char *move_command(const char *const *words);
 const char *move_promotion(bool is_forced);
 /* Where we reach the replica in a line slaveN of Redis's INFO. */
 bool move_replica_address(const struct move *move, struct bytes line, struct address *address);
-/* The file in which `follow` and `go-back` leave the INFO of Redis, for its list of replicas.
- * NULL if the directory is not writable. */
-const char *move_record_path(const struct move *move);
+/* A file about this Redis, or NULL if the directory is not writable. In "followed", `follow` and
+ * `go-back` leave its INFO, for the list of replicas. "copied" lists the users that were copied. */
+const char *move_record_path(const struct move *move, const char *kind);
 void move_record(const struct move *move, struct bytes info);
 /* From now on, SIGINT and the like end the program through exit(), in move_observe(). */
 void move_catch_signals(void);

@@ -2,9 +2,11 @@
 #include "src/admin/commands/compare.h"
 
 #include "base/glob.h"
+#include "base/hash.h"
 #include "src/admin/commands.h"
 #include "src/admin/commands/set.h"
 #include "src/admin/core/acl_lines.h"
+#include "src/admin/files.h"
 #include "src/admin/redis_url.h"
 #include "src/admin/rewrite.h"
 #include "src/admin/terminal.h"
@@ -134,12 +136,46 @@ static const char *match_users(struct move *move, struct users *users) {
     return NULL;
 }
 
+/* The record has a line "name fingerprint" for each user, and so no hash of a password. */
+static const char *fingerprint(struct bytes rules) {
+    return formatted("%08x", (uint32_t)hash_bytes(rules, 0));
+}
+
+static void record_copy(const struct move *move, struct bytes line) {
+    const char *path = move_record_path(move, "copied");
+    if (path == NULL) return;
+    struct bytes record = file_read(path), name = acl_take_name(&line);
+    file_replace(path, bytes_of_text(formatted("%.*s%.*s %s\n", SPAN(record), SPAN(name),
+                                               fingerprint(line))));
+}
+
+/* The copied users, each after a space, that Redis has changed or deleted and the cluster has not.
+ */
+static const char *find_outdated(const struct move *move, const struct users *users) {
+    const char *path = move_record_path(move, "copied"), *names = "";
+    struct bytes record = path == NULL ? (struct bytes){0} : file_read(path);
+    for (struct bytes rest = users->ours, line, rules; text_split(&rest, '\n', &line);) {
+        struct bytes user = acl_take_name(&line);
+        const char *name = formatted("%.*s", SPAN(user));
+        struct bytes copied = text_directive(record, name);
+        if (copied.size == 0) continue;
+        if (acl_find_rules(users->theirs, user, &rules) &&
+            (text_is(copied, fingerprint(rules)) ||
+             acl_compare(bytes_of_text(formatted("user %s %.*s", name, SPAN(rules))), users->ours,
+                         bytes_of_text(users->denials)) != ACL_OTHER_RULES))
+            continue;
+        names = formatted("%s %s", names, name);
+    }
+    return names;
+}
+
 /* Also stores the users that an interrupted run has copied. */
 static const char *copy_users(struct move *move, struct users *users) {
     const char *failure = match_users(move, users); /* The question may have taken a while. */
     if (failure != NULL) return failure;
     for (struct bytes rest = users->theirs, line; text_split(&rest, '\n', &line);) {
         enum acl_match match = acl_compare(line, users->ours, bytes_of_text(users->denials));
+        if (match == ACL_MISSING) record_copy(move, line);
         if (match == ACL_MISSING) copy_user(move->node, line, users->denials);
         struct bytes name = acl_take_name(&line);
         if (!text_is(name, "default") && (match <= ACL_OTHER_RULES || match == ACL_MISSING))
@@ -148,7 +184,7 @@ static const char *copy_users(struct move *move, struct users *users) {
     return match_users(move, users);
 }
 
-static const char *report_users(const struct users *users) {
+static const char *report_users(const struct move *move, const struct users *users) {
     static const char *const texts[ACL_MATCHES] = {
         [ACL_OTHER_RULES] = "the cluster has other rules or further passwords for",
         [ACL_REPLICATION] = "only Redis's replicas or Sentinels need",
@@ -156,7 +192,10 @@ static const char *report_users(const struct users *users) {
         [ACL_MISSING] = "the cluster lacks",
         [ACL_PASSWORDLESS] = "they would need no password, so there is no copy of",
     };
-    const char *obstacle = NULL;
+    const char *outdated = find_outdated(move, users), *obstacle = NULL;
+    if (outdated[0] != '\0')
+        obstacle = formatted("Redis has changed or deleted these users since they were copied:%s",
+                             outdated);
     for (size_t i = ACL_OTHER_RULES; i < ACL_MATCHES; i++) {
         if (users->names[i][0] == '\0') continue;
         const char *text = formatted("%s these users:%s", texts[i], users->names[i]);
@@ -182,7 +221,7 @@ static const char *compare_users(const struct invocation *invocation, struct mov
     if (denials != NULL && (missing[0] != '\0' || is_given(invocation, "--copy-users")) &&
         should_copy(invocation, "--copy-users", formatted("the users%s", missing)))
         failure = copy_users(move, &users);
-    return failure != NULL ? failure : report_users(&users);
+    return failure != NULL ? failure : report_users(move, &users);
 }
 
 /* --- Settings --------------------------------------------------------------------------------- */
@@ -303,7 +342,7 @@ const char *compare_with_redis(const struct invocation *invocation, struct move 
 }
 
 const char *compare_advice(void) {
-    return formatted("create them, or add a password with `%s`",
+    return formatted("create, change or delete them here, or add a password with `%s`",
                      HAMOK("password", "USER", "--stdin"));
 }
 
@@ -325,7 +364,7 @@ const struct command compare_command = {
     .details =
         "This is the last step of hamok follow, for moves without it. It never changes a user "
         "that\n"
-        "exists. The exit status is 1 if a user other than default cannot log in here.\n",
+        "exists. The exit status is 1 if a user other than default is missing or outdated here.\n",
     .options = options,
     .arguments_min = 1,
     .arguments_max = 1,

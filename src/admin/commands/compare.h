@@ -12,7 +12,7 @@
 /* Ends the program if Redis does not show what those options ask for. */
 void compare_check(const struct invocation *invocation, struct move *move);
 /* Names the differences, and copies what the options or the user ask for. Without an invocation,
- * it only names them. Returns why clients of Redis may be unable to log in, or NULL. */
+ * it only names them. Returns which users of Redis are missing or outdated here, or NULL. */
 const char *compare_with_redis(const struct invocation *invocation, struct move *move);
 /* The next step after such a result. */
 const char *compare_advice(void);

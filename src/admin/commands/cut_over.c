@@ -135,7 +135,7 @@ static bool is_listed(const struct address *address) {
 /* Sentinels that were stopped after a failover may have left two masters. The old one no longer
  * lists the new one, but did when `hamok follow` ran. */
 static void check_no_new_master(void) {
-    const char *record = move_record_path(move);
+    const char *record = move_record_path(move, "followed");
     struct bytes earlier = record == NULL ? (struct bytes){0} : file_read(record);
     if (earlier.data == NULL) unchecked = " hamok follow left no list of them here";
     for (const struct remote *other; (other = next_replica(&earlier)) != NULL;)
@@ -202,8 +202,8 @@ static void check_min_replicas(void) {
 static void check_users(const struct invocation *invocation) {
     const char *obstacle = compare_with_redis(NULL, move);
     if (obstacle != NULL && invocation_option(invocation, "--skip-users") == NULL)
-        fail(formatted("%s. If no application needs them, add --skip-users", compare_advice()),
-             "%s", obstacle);
+        fail(formatted("%s. To accept the difference, add --skip-users", compare_advice()), "%s",
+             obstacle);
 }
 
 static void prepare(const struct invocation *invocation) {
@@ -316,8 +316,10 @@ static bool open_move(const struct invocation *invocation) {
 
 /* Returns the nodes that may still have its password. */
 static const char *forget_redis(bool is_known) {
-    const char *record = is_known ? move_record_path(move) : NULL;
-    if (record != NULL) unlink(record);
+    for (const char *const *kind = WORDS("followed", "copied"); is_known && *kind != NULL; kind++) {
+        const char *record = move_record_path(move, *kind);
+        if (record != NULL) unlink(record);
+    }
     return move_clear_link(move);
 }
 
@@ -425,7 +427,7 @@ int cut_over_abort(const struct invocation *invocation) {
 
 static const struct option_row options[] = {
     {"--dry-run", NULL, "only check whether it can begin"},
-    {"--skip-users", NULL, "go on although users of Redis cannot log in to the cluster"},
+    {"--skip-users", NULL, "go on although users of Redis are missing or outdated here"},
     {"--skip-resync", NULL, "take no further full sync for vector sets"},
     SOURCE_OPTIONS,
     {0},

@@ -40,7 +40,7 @@ static bool has(struct bytes rules, const char *word) {
     return has_word(rules, bytes_of_text(word));
 }
 
-static bool find_rules(struct bytes list, struct bytes name, struct bytes *rules) {
+bool acl_find_rules(struct bytes list, struct bytes name, struct bytes *rules) {
     while (text_split(&list, '\n', rules))
         if (bytes_equal(acl_take_name(rules), name)) return true;
     return false;
@@ -52,7 +52,7 @@ static bool is_passwordless(struct bytes rules) {
 
 bool acl_is_open(struct bytes list) {
     struct bytes rules;
-    return find_rules(list, BYTES("default"), &rules) && is_passwordless(rules) &&
+    return acl_find_rules(list, BYTES("default"), &rules) && is_passwordless(rules) &&
            text_contains(rules, " ~* &* +@all") && !text_contains(rules, " -");
 }
 
@@ -81,7 +81,7 @@ static bool has_all_words(struct bytes rules, struct bytes wanted, struct bytes 
 
 enum acl_match acl_compare(struct bytes line, struct bytes list, struct bytes denials) {
     struct bytes name = acl_take_name(&line), ours;
-    if (!find_rules(list, name, &ours)) {
+    if (!acl_find_rules(list, name, &ours)) {
         if (serves_replication(line)) return ACL_REPLICATION;
         return is_passwordless(line) && !acl_is_open(list) ? ACL_PASSWORDLESS : ACL_MISSING;
     }

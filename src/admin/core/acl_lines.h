@@ -8,6 +8,8 @@
 struct bytes acl_take_name(struct bytes *line);
 /* Advances `rules` to the next one. A selector is one rule. */
 bool acl_next_rule(struct bytes *rules, struct bytes *rule);
+/* False if the list has no such user. */
+bool acl_find_rules(struct bytes list, struct bytes name, struct bytes *rules);
 /* Whether a client without a password may do everything. */
 bool acl_is_open(struct bytes list);
 

@@ -75,6 +75,25 @@ def test_users_and_settings(reference):
     expect(files_with_password(node.path.parent, admin.directory), [], "the files with Redis's password")
 
 
+def test_copied_users_that_redis_revokes():
+    names = ("deleted", "disabled", "limited", "rotated", "same", "widened")
+    node, redis = start_node(), start_redis(*(f"user {name} on >1 >2 ~* +@all -keys" for name in names))
+    admin = Admin.of([node])
+    run(admin, 0, "Copied the user same", "follow", url(redis), "--copy-users")
+    changes = ("DELUSER deleted", "SETUSER disabled off", "SETUSER limited -del", "SETUSER rotated <1")
+    for change in changes:
+        ask(redis, f"ACL {change}")
+    for line in ("SETUSER own on >3", "SETUSER widened +keys"):
+        node.do("ACL", *line.split())
+    run(admin, 0, "has all data", "follow", url(redis))
+    run(admin, 1, "were copied: deleted disabled limited rotated\n", "cut-over")
+    run(admin, 0, "can begin", "cut-over", "--dry-run", "--skip-users")
+    for change in changes:
+        node.do("ACL", *change.split())
+    run(admin, 0, "password is removed", "cut-over")
+    expect(list(pathlib.Path(admin.directory).glob("*.txt")), [], "the records of the move")
+
+
 def test_offers_and_missing_permissions():
     node = start_node()
     redis = start_redis("user worker on >w ~* +@all", "maxmemory-policy volatile-lru",

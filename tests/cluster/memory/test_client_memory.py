@@ -183,3 +183,12 @@ def test_large_reply(cluster):
     expect(control.ask("CONFIG SET maxmemory-clients 0 maxmemory 100mb"), "+OK", "ample memory")
     control.do("SET", "big", "v" * MB)
     check(control.do("MGET", *["big"] * 140) == ["v" * MB] * 140, "a reply above maxmemory arrives")
+
+
+@pytest.mark.cluster(nodes=1)
+def test_reset_ends_no_evict_as_in_redis_8(cluster):
+    with Connection(cluster[0]) as client:
+        for replies, flags in (("7.0", "e"), ("8", "N")):
+            for line in (f"CONFIG SET redis-compatibility {replies}", "CLIENT NO-EVICT ON", "RESET"):
+                client.ask(line)
+            check(f" flags={flags} " in client.ask("CLIENT INFO"), f"the flags with the replies of {replies}")

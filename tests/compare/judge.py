@@ -24,6 +24,7 @@ class Story:
         self.encodings = []  # what Redis said just before of the keys that are asked for
         self.probed = {}  # its replies to the probes just before, by name
         self.password, self.password_is_stale = b"", False  # Redis's requirepass; "default" has changed since
+        self.pongs = {}  # by client: whether Redis has served its last PING
         self.in_exec = False
         self.later = set()  # the names of the later commands of the transaction
         self.has_parted = False
@@ -31,6 +32,8 @@ class Story:
     def add(self, asked, wanted):
         self.names.add(asked.name)
         self.step.add(asked.name)
+        if asked.name == "ping":
+            self.pongs[asked.client] = wanted == b"+PONG\r\n"
         if asked.name == "acl|load" or (asked.name == "acl|setuser" and b"default" in asked.words):
             self.password_is_stale = True
         if asked.name == "config|set" and wanted == b"+OK\r\n" and password_in(asked.words) is not None:
@@ -53,6 +56,7 @@ CONDITIONS = {
     "after": lambda when, asked, replies, story: not story.names.isdisjoint(when.split()[1:]),
     "step": lambda when, asked, replies, story: not story.step.isdisjoint(when.split()[1:]),
     "before": lambda when, asked, replies, story: not story.later.isdisjoint(when.split()[1:]),
+    "served": lambda when, asked, replies, story: story.pongs.get(asked.client, False),
     "same-password": lambda when, asked, replies, story: (
         story.password_is_stale and story.password != b"" and story.password == password_in(asked.words)),
     "redis": lambda when, asked, replies, story: fnmatch.fnmatchcase(corpus.escape(replies[0]), when.split(" ", 1)[1]),

@@ -12,6 +12,7 @@
 #include "raft/core/raft_log.h"
 
 enum {
+    RAFT_EVERY_NODE = (2 << RAFT_NODES_MAX) - 2, /* as a set of bits 1 << id */
     RAFT_SENT_RING = 1024, /* heartbeat rounds whose sending time is remembered */
     RAFT_READS_MAX = 4096, /* open at once; more are refused */
 };
@@ -104,7 +105,7 @@ struct raft_pending_read {
     uint32_t from;      /* the asking node; 0: this one */
     uint64_t number;    /* leader: the first heartbeat round sent after it came */
     uint64_t index;     /* leader: commit index when it came; 0: own term not committed yet */
-    uint64_t expiry_us; /* follower: given up then */
+    uint64_t expiry_us; /* follower: given up then; leader: every peer is asked then */
 };
 
 struct raft {
@@ -177,6 +178,8 @@ struct raft {
     bool stall_follows; /* config.disk_stall_us was not given: follows the election timeout */
     uint64_t sent_us[RAFT_SENT_RING]; /* by number, modulo */
     uint64_t confirmed_number;        /* newest round that a quorum answered */
+    uint32_t quickest;                /* that quorum, as bits 1 << id */
+    uint64_t quickest_trip_us;        /* the longest round trip to one of its nodes */
     uint64_t lease_until_us;
     bool lease_given_up;
     uint64_t lease_since_us; /* only answers to what was sent from then on make a lease */
@@ -375,7 +378,7 @@ void raft_leader_tick(struct raft *raft);
 void raft_beat_soon(struct raft *raft);
 /* Sends whatever each peer's window allows. */
 void raft_feed_peers(struct raft *raft);
-void raft_send_heartbeats(struct raft *raft, bool is_for_read);
+void raft_send_heartbeats(struct raft *raft, uint32_t nodes);
 void raft_on_timing(struct raft *raft, const struct raft_event *event);
 void raft_advance_commit(struct raft *raft);
 void raft_on_append(struct raft *raft, const struct raft_message *message);

@@ -4,10 +4,15 @@
  * certainly still led: by its lease, or because a quorum was still in its term after the question
  * came. Answers to a later heartbeat or APPEND show that, and so does a follower's question itself.
  * A node that does not lead passes the question on and waits; every question gets exactly one
- * answer. */
+ * answer.
+ *
+ * A read's round of heartbeats goes only to the quorum that answered the last round first. If that
+ * is late, a second round goes to every peer. */
 #include "raft/core/raft_internal.h"
 
 #include "base/memory.h"
+
+enum { QUORUM_LATE_US = 1000 }; /* beyond two round trips */
 
 static void answer(struct raft *raft, const struct raft_pending_read *read, bool granted) {
     uint64_t index = granted ? read->index : 0;
@@ -79,8 +84,11 @@ static void read_as_leader(struct raft *raft, struct raft_pending_read read, boo
      * leader's commit. */
     read.number = raft->heartbeat_number + 1;
     if (INJECTED(raft->config.planted, RAFT_PLANTED_READ_JOINS_ROUND)) read.number--;
+    bool asks_quorum = raft_is_quorum(raft, raft->quickest);
+    read.expiry_us =
+        asks_quorum ? raft->now_us + 2 * raft->quickest_trip_us + QUORUM_LATE_US : UINT64_MAX;
     remember(raft, &read);
-    raft_send_heartbeats(raft, true);
+    raft_send_heartbeats(raft, asks_quorum ? raft->quickest : RAFT_EVERY_NODE);
 }
 
 static void read_as_follower(struct raft *raft, struct raft_pending_read read, bool confirm) {
@@ -149,6 +157,19 @@ void raft_forget_promises(struct raft *raft) {
     raft_beat_soon(raft); /* for another one */
 }
 
+static void note_quickest(struct raft *raft) {
+    raft->quickest = 1u << raft->config.id;
+    raft->quickest_trip_us = 0;
+    for (uint32_t i = 0; i < raft->peer_count; i++) {
+        const struct raft_peer *peer = &raft->peers[i];
+        bool votes = (raft_all_voters(raft) & 1u << peer->id) != 0;
+        if (!votes || peer->heartbeat_acknowledged < raft->confirmed_number) continue;
+        raft->quickest |= 1u << peer->id;
+        if (peer->round_trip_us > raft->quickest_trip_us)
+            raft->quickest_trip_us = peer->round_trip_us;
+    }
+}
+
 /* Both majorities count while a configuration is joint, and none but the present voters (SAFETY 5).
  */
 void raft_count_answers(struct raft *raft) {
@@ -159,7 +180,9 @@ void raft_count_answers(struct raft *raft) {
         numbers.at[peer->id] = peer->heartbeat_acknowledged;
         leases.at[peer->id] = peer->lease_until_us;
     }
+    uint64_t before = raft->confirmed_number;
     raft->confirmed_number = raft_quorum_value(raft, &numbers);
+    if (raft->confirmed_number > before) note_quickest(raft);
     raft->lease_until_us = raft_quorum_value(raft, &leases);
     if (INJECTED(raft->config.planted, RAFT_PLANTED_LEASE_NEW_QUORUM) && raft->voters.next != 0)
         raft->lease_until_us = raft_value_of((struct raft_voters){raft->voters.next, 0}, &leases);
@@ -183,9 +206,18 @@ void raft_refuse_reads(struct raft *raft) {
     raft->pending_count = 0;
 }
 
+static void ask_every_peer(struct raft *raft) {
+    for (uint32_t i = 0; i < raft->pending_count; i++)
+        raft->pending[i].expiry_us = UINT64_MAX;
+    raft_send_heartbeats(raft, RAFT_EVERY_NODE);
+}
+
 /* A follower's question, or its answer, may be lost. */
 void raft_expire_reads(struct raft *raft) {
-    if (raft->role == RAFT_LEADER) return;
+    if (raft->role == RAFT_LEADER) {
+        if (raft_reads_deadline_us(raft) <= raft->now_us) ask_every_peer(raft);
+        return;
+    }
     uint32_t done = 0;
     for (; done < raft->pending_count && raft->pending[done].expiry_us <= raft->now_us; done++)
         answer(raft, &raft->pending[done], false);

@@ -163,7 +163,8 @@ static void count_anew(struct raft *raft, struct raft_peer *peer, uint64_t kept)
     peer->void_round = peer->match_round = raft->heartbeat_number;
     peer->match_index = peer->acknowledged_index = 0;
     raft_probe_from(peer, raft_log_last_index(&raft->log) + 1);
-    raft_send_heartbeats(raft, false); /* What is sent from now on is of a later round. */
+    /* What is sent from now on is of a later round. */
+    raft_send_heartbeats(raft, RAFT_EVERY_NODE);
 }
 
 void raft_on_recount(struct raft *raft, const struct raft_message *message) {

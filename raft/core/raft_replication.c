@@ -61,7 +61,7 @@ static void beat(struct raft *raft) {
     raft->heartbeat_due_us = raft->now_us + (is_brisk && raft->brisk_us < raft->config.heartbeat_us
                                                  ? raft->brisk_us
                                                  : raft->config.heartbeat_us);
-    raft_send_heartbeats(raft, false);
+    raft_send_heartbeats(raft, RAFT_EVERY_NODE);
 }
 
 /* One that is late stays so: that tells how long this node was held up. */
@@ -124,16 +124,12 @@ static void send_heartbeat(struct raft *raft, struct raft_peer *peer, uint64_t n
     if (commit > peer->commit_sent) peer->commit_sent = commit;
 }
 
-void raft_send_heartbeats(struct raft *raft, bool is_for_read) {
-    /* Reads may cause thousands of rounds a second, which would pile up for a peer that is stopped
-     * or slow. The quorum does not need it, and it catches up with the next regular round. */
-    enum { ROUNDS_BEHIND_MAX = 256 };
+void raft_send_heartbeats(struct raft *raft, uint32_t nodes) {
     uint64_t number = ++raft->heartbeat_number;
     raft->sent_us[number % RAFT_SENT_RING] = raft->now_us;
     for (uint32_t i = 0; i < raft->peer_count; i++) {
         struct raft_peer *peer = &raft->peers[i];
-        bool lags = raft->confirmed_number > peer->heartbeat_acknowledged + ROUNDS_BEHIND_MAX;
-        if (!is_for_read || !lags) send_heartbeat(raft, peer, number);
+        if ((nodes & 1u << peer->id) != 0) send_heartbeat(raft, peer, number);
     }
 }
 

@@ -475,7 +475,12 @@ static void on_message(struct raft *raft, const struct raft_message *message) {
 /* --- the step ------------------------------------------------------------------------------- */
 
 static void on_tick(struct raft *raft) {
+    /* A leader that was held up needs the time until its next heartbeat to hear from its peers and
+     * its disk, so a late read must not make it judge them earlier. */
+    bool is_only_for_reads = raft->role == RAFT_LEADER && raft->now_us < raft->heartbeat_due_us &&
+                             raft_reads_deadline_us(raft) <= raft->now_us;
     raft_expire_reads(raft);
+    if (is_only_for_reads) return;
     if (raft->vote_lost)
         raft_ask_terms(raft);
     else if (raft->role == RAFT_LEADER)
@@ -721,10 +726,10 @@ uint32_t raft_transfer_target(const struct raft *raft) {
 
 uint64_t raft_deadline_us(const struct raft *raft) {
     if (raft->vote_lost) return raft->asked_us + raft->config.election_us / 2;
-    if (raft->role == RAFT_LEADER) return raft->heartbeat_due_us;
-    uint64_t election = raft_election_deadline_us(raft);
+    uint64_t due =
+        raft->role == RAFT_LEADER ? raft->heartbeat_due_us : raft_election_deadline_us(raft);
     uint64_t reads = raft_reads_deadline_us(raft);
-    return election < reads ? election : reads;
+    return due < reads ? due : reads;
 }
 
 /* --- members -------------------------------------------------------------------------------- */

@@ -451,7 +451,7 @@ Test(raft_chance, safety_holds_and_the_cluster_heals) {
 Test(raft_chance, what_disks_lose_costs_no_safety) {
     struct chance_result total = {0};
     uint64_t healed = 0;
-    for (uint64_t seed = 1; seed <= 300; seed++) {
+    for (uint64_t seed = 1; seed <= 330; seed++) {
         struct chance_result result;
         chance_run(&(struct chance_options){.seed = seed, .steps = 6000, .loses = true}, &result);
         cr_expect_str_empty(result.violation, "seed %llu: %s", (unsigned long long)seed,

@@ -7,6 +7,7 @@
 #include "src/replica/cluster/usage_polls.h"
 
 #include "base/table.h"
+#include "src/replica/remote/all_keys.h"
 #include "storages/core/cluster/wire.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/generic/keys.h"
@@ -336,10 +337,10 @@ static bool is_usage_script(const struct replica *replica, const struct request 
     if ((request->command->flags & COMMAND_SCRIPTED) == 0) return false;
     const struct scripts *scripts = storages_scripts(replica->storages);
     struct bytes first = request->args[1];
-    const struct script *script = scripts->may_name_usage && first.size == SHA1_TEXT_SIZE
-                                      ? scripts_find(scripts, first)
-                                      : NULL;
-    return script != NULL ? script->names_usage : script_names_usage(first);
+    if (!names_script(request->command->id)) return script_names_usage(first);
+    if (!scripts->may_name_usage || first.size != SHA1_TEXT_SIZE) return false;
+    const struct script *script = scripts_find(scripts, first);
+    return script != NULL && script->names_usage;
 }
 
 struct verdict usage_polls_admit(struct replica *replica, struct session *session,

@@ -81,10 +81,6 @@ void all_keys_put_scripts_sought(struct buffer *out) {
     out->size += COMMAND_RECORD_SIZE;
 }
 
-static bool names_script(uint16_t id) {
-    return UNLIKELY(id == ID_EVALSHA || id == ID_EVALSHA_RO);
-}
-
 /* No shard has a script whose name has another size. */
 static bool is_lacked(const struct replica *replica, struct bytes name) {
     char lower[SHA1_TEXT_SIZE];

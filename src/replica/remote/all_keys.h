@@ -27,6 +27,11 @@ enum {
     ID_SCRIPT_FLUSH,
 };
 
+/* Whether the command's first argument is a script's hash. */
+static inline bool names_script(uint16_t id) {
+    return UNLIKELY(id == ID_EVALSHA || id == ID_EVALSHA_RO);
+}
+
 struct all_keys_part {
     struct slot_range range;      /* its first slot selects the shard */
     struct catalog_version flush; /* that the shard must have applied; zeroed: none */

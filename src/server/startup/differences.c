@@ -55,8 +55,8 @@ static bool password_differs(const struct step *step, bool logs) {
         step_log(step, LOG_LEVEL_WARNING,
                  "Without effect: requirepass (the cluster's default user %s; %s)",
                  is_open ? "needs no password" : "does not accept it",
-                 is_overridden || files->has_acl_file
-                     ? "as in Redis, aclfile and user default override it: put the password there, "
+                 is_overridden
+                     ? "as in Redis, a line for user default overrides it: put the password there, "
                        "and remove requirepass"
                      : "set the file's password with CONFIG SET requirepass, or write the "
                        "cluster's into the file");

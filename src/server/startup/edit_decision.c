@@ -349,7 +349,7 @@ struct user_edit {
     bool had_only_password;     /* that user had no line */
 };
 
-/* requirepass, `user default` and aclfile are one line, and the latter two override the first. */
+/* requirepass, `user default` and aclfile are one line. The user's line overrides requirepass. */
 static unsigned changed_parts_of_default(const struct step *step, const struct user_edit *edit) {
     const struct startup *startup = step->startup;
     const struct config_item *line = item_named(startup, ITEM_DEFAULT_USER);
@@ -363,7 +363,7 @@ static unsigned changed_parts_of_default(const struct step *step, const struct u
     /* While each node has its own password, a change concerns only that node's clients. */
     if (has_flag(&edit->present, USER_KEEPS_OWN))
         return config_item_base(password) == 0 ? PART_PASSWORDS : 0;
-    bool applies = edit->has_line ? !is_open && file->current == 0 : !is_open || file->current == 0;
+    bool applies = !edit->has_line || (!is_open && file->current == 0);
     return applies ? PART_PASSWORDS : 0;
 }
 

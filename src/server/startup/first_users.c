@@ -30,8 +30,8 @@ static bool lets_everybody_in(const struct startup *startup, struct bytes line) 
     return is_open;
 }
 
-/* Nodes compare a hash of this command, so its words cannot change. As in Redis, an ACL file that
- * does not name "default" leaves that user open. */
+/* Nodes compare a hash of this command, so its words cannot change. An ACL file that does not name
+ * "default" leaves that user to requirepass, which Redis would ignore. */
 void first_users_init(struct startup *startup) {
     const struct configured *files = &startup->files;
     struct log_arguments *command = &startup->users.command;
@@ -43,9 +43,7 @@ void first_users_init(struct startup *startup) {
     struct buffer implied = {0};
     if (line != NULL)
         startup->status.restricts_default = !lets_everybody_in(startup, *line);
-    else if (files->has_acl_file)
-        buffer_append_bytes(&implied, BYTES("default on nopass ~* &* +@all"));
-    else if (configured_password(files).size > 0)
+    else if (files->has_acl_file || configured_password(files).size > 0)
         configured_print_default(files, &implied);
     if (implied.size > 0) log_arguments_add(command, buffer_bytes(&implied));
     buffer_clear(&implied);
@@ -170,7 +168,8 @@ static void compare_with_backup(const struct step *step) {
         storages_users(step->storages)->changes != USERS_RESTORED_CHANGES)
         return;
     users->has_seen_backup = true;
-    uint32_t count = step->startup->files.has_acl_file ? users->named : users->command.count;
+    bool has_password = configured_password(&step->startup->files).size > 0;
+    uint32_t count = has_password ? users->command.count : users->named;
     for (uint32_t i = USERS_HEAD; i < count; i++)
         warn_of_login(step, users->command.args[i], i >= users->named);
 }
@@ -196,8 +195,7 @@ static struct bytes context_word(const struct step *step) {
     const struct configured *files = &step->startup->files;
     bool has_password = configured_password(files).size > 0;
     enum password_origin origin = has_password ? ORIGIN_REQUIREPASS : ORIGIN_ACL;
-    if (configured_line(files, BYTES("default")) == NULL && (files->has_acl_file || !has_password))
-        origin = ORIGIN_UNSTATED;
+    if (configured_line(files, BYTES("default")) == NULL && !has_password) origin = ORIGIN_UNSTATED;
     return users_context_word(files->all_channels, origin);
 }
 
@@ -209,7 +207,7 @@ static void add_planned_users(const struct step *step, const struct bootstrap_pl
     const struct log_arguments *command = &startup->users.command;
     uint32_t count = plan->restores_users ? startup->users.named : command->count;
     struct buffer rule = {0};
-    if (count < command->count && !startup->files.has_acl_file) {
+    if (count < command->count && configured_password(&startup->files).size > 0) {
         buffer_append_byte(&rule, '#');
         buffer_append_bytes(&rule, configured_password(&startup->files));
     }

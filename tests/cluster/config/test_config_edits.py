@@ -213,9 +213,22 @@ def test_acl_load_keeps_requirepass():
             expect((logins(node, "p", "q"), is_open(node)), wanted, f"after loading {line!r}")
 
 
+@pytest.mark.parametrize("count", [1, pytest.param(3, marks=pytest.mark.long)])
+def test_acl_file_without_default_leaves_requirepass(count):
+    with cluster(count, "requirepass p", "aclfile users.acl") as members:
+        for node in members:
+            expect((logins(node, "p", "q"), is_open(node)), (["p"], False), "in a new cluster")
+            check("Without effect" not in log(node), "there is no warning")
+        for lines, wanted in ((["requirepass q"], (["q"], False)), ([], ([], True)),
+                              (["requirepass p"], (["p"], False))):
+            for node in members:
+                edit(node, *lines, "aclfile users.acl")
+            await_fact(lambda: all((logins(node, "p", "q"), is_open(node)) == wanted for node in members), str(lines))
+
+
 def test_password_applies_when_the_acl_file_goes():
     with cluster(1, "requirepass p", "aclfile users.acl") as (node,):
-        await_fact(lambda: "Without effect: requirepass" in log(node), "the ignored password is a warning")
+        expect(do(node, "ACL SETUSER default nopass"), "+OK", "as a cluster of the last release was created")
         edit(node, "requirepass p")
         expect((logins(node, "p", "q"), is_open(node)), (["p"], False), "the password")
 

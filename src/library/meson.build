@@ -15,6 +15,7 @@ bindir_from_libdir = run_command('realpath', '--canonicalize-missing', '--no-sym
 libhamok = shared_library('hamok', 'hamok.c', version: '0.2.0', include_directories: root, dependencies: hiredis,
   c_args: f'-DHAMOK_BINDIR_FROM_LIBDIR="@bindir_from_libdir@"', link_depends: 'exports.map',
   link_args: '-Wl,--version-script=' + meson.current_source_dir() / 'exports.map', install: true)
+alias_target('libhamok', libhamok)
 install_headers('hamok.h')
 install_man('libhamok.3')
 import('pkgconfig').generate(libhamok, requires: 'hiredis',

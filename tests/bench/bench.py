@@ -54,6 +54,7 @@ import sharding
 import stalls
 import standalone
 import streaming
+import tools
 import vector_sets
 import vectors
 import waiting
@@ -301,13 +302,14 @@ PARTS = {
     "replica": replicated.measure_replica,
     "tls": encrypted.measure_tls,
     "interfaces": interfaces.measure_interfaces,
+    "tools": tools.measure_tools,
 }
 # The options that a part cannot run without. By default, such a part runs only if they are given.
 NEEDS = {"peers": ["--redis-8", "--valkey"], "etcd": ["--etcd"], "latency": ["--redis-8", "--valkey", "--etcd"],
          "workloads": ["--redis-8", "--valkey"], "vectors": ["--redis-8"], "fragmentation": ["--redis-8"],
          "cloud": ["--valkey"], "everysec": ["--redis-8"], "memory-only": ["--redis-8"],
          "broad": ["--redis-8", "--valkey"], "vector-sets": ["--redis-8"], "libraries": ["--redis-8"],
-         "workloads-builds": ["--beside"]}
+         "workloads-builds": ["--beside"], "tools": ["--redis-8"]}
 
 
 class Report:
@@ -485,6 +487,7 @@ def parse_options(arguments):
     parser.add_argument("--load", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--delay", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--slow-disk", required=True, help=argparse.SUPPRESS)
+    parser.add_argument("--library", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--storages", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--packages", required=True, help=argparse.SUPPRESS)
     options = parser.parse_args(arguments)

@@ -257,7 +257,7 @@ def start_other(options, count):
     return cluster
 
 
-def start_hamok(server, count, directives=(), witnesses=0):
+def start_hamok(server, count, directives=(), witnesses=0, with_files=False):
     """`count` data nodes, and `witnesses` more voters."""
     directory = tempfile.mkdtemp(prefix="bench-hamok-", dir=DISK)
     ports = free_ports(count + witnesses)
@@ -266,6 +266,9 @@ def start_hamok(server, count, directives=(), witnesses=0):
     for port in ports:
         data = os.path.join(directory, str(port))
         command = [server, "--port", str(port), "--dir", data, *directives]
+        if with_files:
+            command.insert(1, f"{data}.conf")
+            open(command[1], "x", encoding="ascii").close()
         if len(ports) > 1:
             command += ["--cluster", addresses]
         if port in ports[count:]:

@@ -108,10 +108,13 @@ static bool write_output(struct connection *connection) {
 
 /* Input that TLS has read ahead is passed on even if the channel is paused. */
 static void read_input(struct connection *connection) {
-    static char data[READ_BYTES];
+    static char shared[READ_BYTES];
     struct agent_channel *channel = connection->channel;
     ssize_t count;
-    while ((count = stream_read(&connection->stream, data, sizeof(data))) > 0) {
+    for (;;) {
+        size_t size = sizeof(shared);
+        char *room = agent_input_room(channel, &size), *data = room != NULL ? room : shared;
+        if ((count = stream_read(&connection->stream, data, size)) <= 0) break;
         agent_received(self.agent, channel, bytes_of(data, (size_t)count));
         if (!stream_has_input(&connection->stream)) return;
     }

@@ -56,11 +56,26 @@ struct agent_channel *agent_accept(struct agent *agent) {
     return &session_create(agent)->client->public;
 }
 
+char *agent_input_room(struct agent_channel *public, size_t *size) {
+    struct channel *channel = (struct channel *)public;
+    struct buffer *input = &channel->input.buffer;
+    if (channel->kind != CHANNEL_LINK || queue_bytes(&channel->input).size < LARGE_BYTES)
+        return NULL;
+    char *room = buffer_reserve(input, LARGE_BYTES);
+    *size = input->capacity - input->size;
+    if (*size > AGENT_ROUND_BYTES) *size = AGENT_ROUND_BYTES;
+    return room;
+}
+
 void agent_received(struct agent *agent, struct agent_channel *public, struct bytes data) {
     struct channel *channel = (struct channel *)public;
     struct session *session = channel->session;
     if (channel->is_released) return;
-    buffer_append_bytes(&channel->input.buffer, data);
+    struct buffer *input = &channel->input.buffer;
+    if (input->size < input->capacity && data.data == input->data + input->size)
+        input->size += data.size;
+    else
+        buffer_append_bytes(input, data);
     if (channel->kind == CHANNEL_PROBE) {
         probe_received(agent, channel);
         return;

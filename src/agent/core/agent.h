@@ -65,6 +65,9 @@ void agent_resolved(struct agent *agent, const struct agent_address *address,
                     const char *const *ips, size_t count);
 
 struct agent_channel *agent_accept(struct agent *agent);
+/* Space for the next read if a large frame is arriving, or else NULL. agent_received() does not
+ * copy the bytes that were read into it. It is valid until the next event. */
+char *agent_input_room(struct agent_channel *channel, size_t *size);
 void agent_received(struct agent *agent, struct agent_channel *channel, struct bytes data);
 /* The first `size` bytes of agent_output() were sent. */
 void agent_sent(struct agent *agent, struct agent_channel *channel, size_t size);

@@ -13,6 +13,7 @@ enum {
     PATIENCE_MS = 1000,         /* for a node that does not pass its probe */
     ANSWER_MS = 3000,           /* for a connection and its PING; then another one is made */
     WINDOW_BYTES = 256 * 1024,  /* the largest round, and what is buffered beside it */
+    LARGE_BYTES = 16 * 1024,    /* from this size, replies are not copied */
 };
 
 #define PING_REQUEST "*2\r\n$5\r\nAGENT\r\n$4\r\nPING\r\n"
@@ -47,7 +48,8 @@ struct channel {
     struct node *node;       /* of a link or a probe; NULL once it is released */
     struct queue input, output;
     bool is_released, is_changed, is_destroyed;
-    bool is_closed; /* by the driver, while its session still runs its last commands */
+    bool has_swapped; /* a buffer with another channel, since the last channel_trim() */
+    bool is_closed;   /* by the driver, while its session still runs its last commands */
     struct channel *previous, *next, *next_changed;
     struct agent_address address[]; /* one, unless it is a client's */
 };
@@ -57,6 +59,10 @@ void channel_destroy(struct agent *agent, struct channel *channel);
 void channel_mark_changed(struct agent *agent, struct channel *channel);
 struct agent_channel *channel_take_changed(struct agent *agent);
 void channel_write(struct agent *agent, struct channel *channel, struct bytes data);
+/* Like channel_write(), for a part of the input of `from`. If that is large and ends the input, it
+ * may move instead, which leaves the input empty. */
+void channel_forward(struct agent *agent, struct channel *from, struct channel *to,
+                     struct bytes data);
 void channel_pause(struct agent *agent, struct channel *channel, bool is_paused);
 /* Its owner forgets it, and its input is ignored. It ends after its output, or else at once. */
 void channel_release(struct agent *agent, struct channel *channel, bool sends_output);

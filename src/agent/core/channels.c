@@ -58,6 +58,20 @@ void channel_write(struct agent *agent, struct channel *channel, struct bytes da
     channel_mark_changed(agent, channel);
 }
 
+void channel_forward(struct agent *agent, struct channel *from, struct channel *to,
+                     struct bytes data) {
+    struct buffer full = from->input.buffer;
+    if (data.size < LARGE_BYTES || data.data + data.size != full.data + full.size ||
+        to->output.buffer.size > 0) {
+        channel_write(agent, to, data);
+        return;
+    }
+    from->input = to->output;
+    to->output = (struct queue){full, full.size - data.size};
+    from->has_swapped = to->has_swapped = true;
+    channel_mark_changed(agent, to);
+}
+
 struct bytes agent_output(const struct agent_channel *channel) {
     return queue_bytes(&((const struct channel *)channel)->output);
 }
@@ -78,7 +92,9 @@ void channel_release(struct agent *agent, struct channel *channel, bool sends_ou
     channel_mark_changed(agent, channel);
 }
 
-static void trim(struct queue *queue) {
+/* While large replies keep coming, their buffers stay, because new pages are costly. */
+static void trim(struct queue *queue, bool is_in_use) {
+    if (is_in_use && queue->buffer.capacity <= (size_t)4 * AGENT_ROUND_BYTES) return;
     if (queue->buffer.size == 0)
         buffer_clear(&queue->buffer);
     else if (queue->buffer.capacity > 4 * (queue->buffer.size + WINDOW_BYTES))
@@ -86,6 +102,7 @@ static void trim(struct queue *queue) {
 }
 
 void channel_trim(struct channel *channel) {
-    trim(&channel->input);
-    trim(&channel->output);
+    trim(&channel->input, channel->has_swapped);
+    trim(&channel->output, channel->has_swapped);
+    channel->has_swapped = false;
 }

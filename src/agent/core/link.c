@@ -226,7 +226,7 @@ static bool is_in_order(const struct session *session, const struct agent_frame 
 
 static void take_replies(struct agent *agent, struct session *session,
                          const struct agent_frame *frame) {
-    channel_write(agent, session->client, frame->replies);
+    channel_forward(agent, session->link, session->client, frame->replies);
     if (frame->messages > session->messages) session->messages = frame->messages;
     if ((frame->flags & AGENT_DONE) != 0) {
         take_trailer(agent, session, frame);
@@ -274,6 +274,7 @@ void link_received(struct agent *agent, struct session *session) {
             link_lose(agent, session);
         else
             return;
-        queue_consume(&link->input, size);
+        if (link->input.buffer.size > 0)
+            queue_consume(&link->input, size); /* unless it has moved */
     }
 }

@@ -181,6 +181,44 @@ Test(agent, leaves_unread_messages_with_the_node) {
     cr_expect(!box.link->is_paused);
 }
 
+/* Reads a frame as the driver does. Its replies are `size` times `letter`. */
+static void receive_in_place(int letter, size_t size, struct bytes settings) {
+    struct buffer frame = {0};
+    struct agent_frame head = {.replies.size = size, .parts[AGENT_SETTINGS] = settings};
+    agent_frame_write_header(&head, buffer_reserve(&frame, AGENT_HEADER_SIZE + size));
+    memset(frame.data + AGENT_HEADER_SIZE, letter, size);
+    frame.size = AGENT_HEADER_SIZE + size;
+    buffer_append_bytes(&frame, settings);
+    for (size_t at = 0; at < frame.size;) {
+        size_t room_size = 20 * 1000;
+        char *room = agent_input_room(box.link, &room_size);
+        cr_expect_eq(room != NULL, at > 0);
+        struct bytes piece = bytes_slice(buffer_bytes(&frame), at, room_size);
+        if (room != NULL) piece.data = memcpy(room, piece.data, piece.size);
+        agent_received(box.agent, box.link, piece);
+        at += piece.size;
+    }
+    agent_box_serve(&box);
+    buffer_clear(&frame);
+}
+
+/* The first and the last frame move. The second has a part, and the fourth follows unsent output.
+ */
+Test(agent, large_frames_arrive_whole_whether_they_move_or_are_copied) {
+    const size_t size = 100 * 1000;
+    start();
+    SEND("S\n");
+    ANSWER(2, "", AGENT_SUBSCRIBED, .ledger = 7);
+    for (int letter = 'a'; letter <= 'e'; letter++) {
+        box.is_client_stuck = letter == 'c';
+        receive_in_place(letter, size, letter == 'b' ? BYTES("part") : BYTES(""));
+        agent_box_pass(&box, AGENT_TICK_MS);
+    }
+    cr_assert_eq(box.replies.size, 5 * size);
+    for (size_t i = 0; i < box.replies.size; i++)
+        if (box.replies.data[i] != (char)('a' + i / size)) cr_assert_fail("byte %zu", i);
+}
+
 /* A second client sends its message just before the agent reads the first one's command. */
 static void publish_beside(const char *command) {
     start();

@@ -18,6 +18,7 @@
 
 /* At most so much is encrypted for one client in a turn, or decrypted: others wait meanwhile. */
 enum { TURN_BYTES_MAX = 256 * 1024, RECORD_BYTES_MAX = 16 * 1024, SEND_BYTES_MAX = 64 * 1024 };
+enum { SEND_OVERHEAD_BYTES = 512 }; /* for the headers and tags of its records */
 
 struct tls_context {
     SSL_CTX *ssl;
@@ -30,6 +31,7 @@ struct tls {
     int problem;       /* errno of the socket, when it has failed */
     bool has_ended;    /* the other side sends no more */
     bool gathers;      /* several records are on their way into one send() */
+    bool has_more;     /* another send() follows at once */
     bool uses_up;      /* what was read ahead, before the socket is asked again */
     struct buffer out; /* encrypted, and not taken by the socket yet */
     X509 *rejected;    /* the other side's certificate, if it failed verification */
@@ -59,7 +61,7 @@ static int socket_read(BIO *bio, char *at, size_t room, size_t *count) {
 
 /* False: the socket has failed. */
 static bool send_some(struct tls *tls, const char *data, size_t size, size_t *taken) {
-    ssize_t sent = send(tls->fd, data, size, MSG_NOSIGNAL);
+    ssize_t sent = send(tls->fd, data, size, MSG_NOSIGNAL | (tls->has_more ? MSG_MORE : 0));
     *taken = sent > 0 ? (size_t)sent : 0;
     if (sent >= 0 || errno == EAGAIN || errno == EINTR) return true;
     tls->problem = errno;
@@ -99,10 +101,10 @@ static BIO_METHOD *socket_method(void) {
 /* False: the socket has failed. */
 static bool flush(struct tls *tls) {
     size_t taken = 0;
-    if (tls->out.size == 0) return true;
-    if (!send_some(tls, tls->out.data, tls->out.size, &taken)) return false;
+    if (tls->out.capacity == 0) return true;
+    if (tls->out.size > 0 && !send_some(tls, tls->out.data, tls->out.size, &taken)) return false;
     buffer_consume(&tls->out, taken);
-    if (tls->out.size == 0) buffer_clear(&tls->out);
+    if (tls->out.size == 0 && !tls->has_more) buffer_clear(&tls->out);
     return true;
 }
 
@@ -619,6 +621,7 @@ static size_t write_some(struct tls *tls, struct spans *spans, size_t size) {
     size_t total = 0, count = 0;
     if (size > SEND_BYTES_MAX) size = SEND_BYTES_MAX;
     tls->gathers = size > RECORD_BYTES_MAX;
+    if (tls->gathers) (void)buffer_reserve(&tls->out, size + SEND_OVERHEAD_BYTES);
     while (total < size) {
         struct bytes record = next_record(spans, copy);
         if (SSL_write_ex(tls->ssl, record.data, record.size, &count) != 1) break;
@@ -644,7 +647,11 @@ ssize_t tls_write(struct tls *tls, struct iovec *at, size_t count) {
     while (total < size && total < TURN_BYTES_MAX && tls->out.size == 0) {
         size_t taken = write_some(tls, &spans, size - total);
         total += taken;
-        if (taken == 0 || !flush(tls)) break;
+        /* Otherwise the end of each send() would become a short TCP segment of its own. */
+        tls->has_more = total < size && total < TURN_BYTES_MAX;
+        bool continues = taken > 0 && flush(tls);
+        tls->has_more = false;
+        if (!continues) break;
     }
     return total > 0 || size == 0 ? (ssize_t)total : failure(tls);
 }

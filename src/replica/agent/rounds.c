@@ -7,6 +7,7 @@
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/reply_mode.h"
+#include "storages/core/keyspace/publish.h"
 #include "storages/core/ledgers/ledgers.h"
 #include "storages/record/record.h"
 
@@ -272,15 +273,21 @@ static bool take_logged(struct replica *replica, struct session *session, struct
     return is_taken;
 }
 
+/* A message that has reached a subscriber would be delivered again after a move. */
+static bool reaches_subscriber(const struct replica *replica, const struct request *request) {
+    return request->command != NULL && request->command->id == ID_PUBLISH && request->count > 1 &&
+           !emitter_reaches_only(replica->storages, request->args[1], 0);
+}
+
 static struct verdict admit(struct replica *replica, struct session *session,
                             struct request *request) {
     const struct command *command = request->command;
     const char *refusal = command == NULL ? NULL : agent_command_refusal(replica, command);
     if (refusal != NULL) return verdict_refuse(REASON_NOT_ALLOWED, refusal);
     session->memory.follows_refused_read |= session->agent->follows_refused_read;
-    /* A message would be delivered again after a move. Any other reply would end the round. */
+    /* A reply from outside the log would end the round. */
     session->avoids_trials =
-        session->agent->request.left > 0 || (command != NULL && command->id == ID_PUBLISH);
+        session->agent->request.left > 0 || reaches_subscriber(replica, request);
     return session_admit_parsed(replica, session, request);
 }
 

@@ -53,6 +53,11 @@ static void discard_run(struct replica *replica, struct session *session,
     cursors_end_attempt(replica_cursors(replica), false);
 }
 
+/* An agent repeats a command that is not in the log. Admission only predicts the receivers. */
+static bool could_publish_twice(const struct session *session, const struct command_call *call) {
+    return session->agent != NULL && call->command->id == ID_PUBLISH && call->letters > 0;
+}
+
 /* A read such as PFCOUNT has a result to cache, so it runs once more through the log, without a
  * reply, and is observed there. The cache is optional: it is skipped if the log takes no writes, or
  * if the client has a blocking command, after which nothing may be queued. */
@@ -109,7 +114,8 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     if (UNLIKELY(call.instead != NULL) && !write_substitute(replica, session, request, &call))
         return false;
     session->follows = call.is_parked;
-    if (UNLIKELY(call.is_trial) && (call.has_failed || trial_met_due_key(replica, &call))) {
+    if (UNLIKELY(call.is_trial) && (call.has_failed || trial_met_due_key(replica, &call) ||
+                                    could_publish_twice(session, &call))) {
         discard_run(replica, session, &call, before);
         return false;
     }

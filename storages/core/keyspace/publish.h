@@ -16,7 +16,8 @@ uint64_t emitter_publish_to(struct storages *storages, enum topic_kind kind, str
 /* The client of a call, as the emitter knows it. */
 struct subscriber_id emitter_caller(const struct command_call *call);
 
-/* Predicts whether emitter_publish() would write only to the subscribers of this origin. */
+/* Predicts whether emitter_publish() would write only to the subscribers of this origin.
+ * With origin 0, it predicts that there is no receiver. */
 bool emitter_reaches_only(const struct storages *storages, struct bytes channel, uint64_t origin);
 /* Whether a script has published since these storages were loaded. It differs between nodes. */
 bool emitter_has_script_publisher(const struct storages *storages);

@@ -126,6 +126,16 @@ def test_repeated_round_publishes_and_deletes_a_user_once(three):
     expect(leader.do("ACL", "GETUSER", "brief"), None, "the user")
 
 
+def test_message_without_receivers_skips_the_log(three):
+    leader = three.leader()
+    with Connection(leader) as subscriber, Connection(leader) as admin:
+        link, before = opened(leader), int(admin.info("raft_publish_direct"))
+        expect(link.do("PUBLISH unheard x"), b":0\r\n", "PUBLISH")
+        subscriber.do("PSUBSCRIBE", "unhear?")
+        expect(link.do("PUBLISH unheard x"), b":1\r\n", "PUBLISH with a receiver")
+        expect(int(admin.info("raft_publish_direct")), before + 1, "the messages without a log entry")
+
+
 def test_state_follows_a_move(three):
     add_user(three[0], "app", "~*", "+@all")
     link = Link(three[0])

@@ -556,6 +556,8 @@ static enum client_release release_of(const struct client *client) {
     return client->door == DOOR_PORT ? client->server->client_release : RELEASE_NONE;
 }
 
+static bool consider_holding(struct client *client, uint64_t now_us);
+
 void client_flush(struct client *client, struct replica_moment moment) {
     struct session *session = client->session;
     if (client->closing) return;
@@ -582,6 +584,8 @@ void client_flush(struct client *client, struct replica_moment moment) {
         if (hold_continues(&client->server->client_list->holds, &client->hold, moment.now_us))
             return;
         stop_unused_hold_timer(client->server);
+    } else if (UNLIKELY(client->may_hold) && consider_holding(client, moment.now_us)) {
+        return;
     }
     if (!client->write_blocked && has_unsent(client)) {
         enum client_release release = release_of(client);
@@ -674,19 +678,26 @@ static void on_hold_timer(struct ev_loop *loop, struct ev_timer *timer, int even
     struct replica_moment moment = server_moment(server);
     struct holds *holds = &server->client_list->holds;
     struct session *session;
-    while ((session = holds_take_expired(holds, moment.now_us + resolution_us)) != NULL)
-        client_flush(session->owner, moment);
+    while ((session = holds_take_expired(holds, moment.now_us + resolution_us)) != NULL) {
+        struct client *client = session->owner;
+        bool may_hold = client->may_hold;
+        client->may_hold = false; /* Only its next replies may wait again. */
+        client_flush(client, moment);
+        client->may_hold = may_hold;
+    }
     start_hold_timer(server, moment.now_us);
 }
 
-static void consider_holding(struct client *client, uint64_t now_us) {
+static bool consider_holding(struct client *client, uint64_t now_us) {
     struct server *server = client->server;
     bool is_ordinary = client->psync_link == NULL && client->session->agent == NULL &&
                        !client->write_blocked && server->client_release == RELEASE_NONE &&
                        server->stop_phase == STOP_NONE;
-    if (is_ordinary &&
-        hold_begin(&server->client_list->holds, &client->hold, client->session, now_us))
-        start_hold_timer(server, now_us);
+    if (!is_ordinary ||
+        !hold_begin(&server->client_list->holds, &client->hold, client->session, now_us))
+        return false;
+    start_hold_timer(server, now_us);
+    return true;
 }
 
 /* A client that sends more without waiting may be multiplexing independent requests. */
@@ -793,6 +804,7 @@ static void run_input(struct client *client) {
     struct session *session = client->session;
     struct replica_moment moment = server_moment(server); /* after the read: SAFETY 6 */
     note_read(client, moment.now_us);
+    client->may_hold = false;
     if (hold_is_active(&client->hold)) release_hold(client, moment);
     bool was_idle = session->queue.count == 0 && session->output.size == 0;
     if (was_idle && has_stale_input(client, moment.now_us)) session->is_stale = true;
@@ -803,7 +815,10 @@ static void run_input(struct client *client) {
     if (has_borrowed && session->output.size == 0) reclaim_output(client);
     if (session->output.size >= LARGE_OUTPUT_BYTES && session->queue.count == 0)
         client_flush(client, moment);
-    if (was_idle && session->queue.count > 0) consider_holding(client, moment.now_us);
+    if (was_idle && session->queue.count > 0) {
+        (void)consider_holding(client, moment.now_us);
+        client->may_hold = hold_may_follow(session);
+    }
     if (session->input.size > server->max_input_bytes)
         server->max_input_bytes = session->input.size;
     if (UNLIKELY(client->quick_reads < QUICK_READS_OF_BUSY)) session_free_input(session);

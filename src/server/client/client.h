@@ -47,6 +47,7 @@ struct client {
     bool is_dismissed;      /* by clients_release_resenders() */
     uint8_t quick_reads;    /* in a row, up to QUICK_READS_OF_BUSY */
     bool had_large_output;  /* in its last send: it borrows the spare output buffer */
+    bool may_hold;          /* hold_may_follow() after its last input */
     bool follows_redirects; /* CLIENT CAPA redirect */
 
     /* src/server/psync/link.h */

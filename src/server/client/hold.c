@@ -7,10 +7,25 @@ static bool expects_reply_soon(const struct session *session) {
            session->ending == SESSION_STAYS;
 }
 
+/* Invalidations should not wait, and a count of PUBLISH is not final. */
+static bool gathers_rounds(const struct session *session) {
+    return session->gateway != NULL && session->tracking == 0 && session->subscriptions == 0 &&
+           session->awaited_counts.size == 0 && session->output_sent == 0 &&
+           session->output.size <= HOLD_BYTES_MAX;
+}
+
+/* The reply of a blocking pop must not wait, because its element is lost if the client leaves. */
+bool hold_may_follow(const struct session *session) {
+    return session->gateway != NULL && expects_reply_soon(session) &&
+           session->input_consumed == session->input.size;
+}
+
 bool hold_begin(struct holds *holds, struct hold *hold, struct session *session, uint64_t now_us) {
     CHECK(!hold_is_active(hold));
     size_t size = session->output.size;
-    if (size == 0 || size > HOLD_BYTES_MAX || session->queue.unsealed_writes == 0) return false;
+    if (size == 0 || size > HOLD_BYTES_MAX) return false;
+    if (session->gateway != NULL ? !gathers_rounds(session) : session->queue.unsealed_writes == 0)
+        return false;
     bool is_whole_pipeline = session->input_consumed == session->input.size;
     bool gets_messages = session->subscriptions > 0 || session->monitors;
     if (!is_whole_pipeline || gets_messages || !expects_reply_soon(session)) return false;
@@ -25,8 +40,11 @@ bool hold_begin(struct holds *holds, struct hold *hold, struct session *session,
 bool hold_continues(struct holds *holds, struct hold *hold, uint64_t now_us) {
     const struct session *session = hold->session;
     bool has_more = session->output.size != hold->size, is_in_time = now_us < hold->until_us;
-    if (!has_more && is_in_time && expects_reply_soon(session)) return true;
     if (has_more && is_in_time) holds->timeouts = 0;
+    if ((!has_more || gathers_rounds(session)) && is_in_time && expects_reply_soon(session)) {
+        hold->size = session->output.size;
+        return true;
+    }
     hold_end(holds, hold);
     return false;
 }

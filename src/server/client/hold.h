@@ -1,8 +1,10 @@
 /* hold.h: decides when the replies to a pipeline's first reads wait for the reply to its write, so
- * that the pipeline costs one send instead of two.
+ * that the pipeline costs one send instead of two. On the standalone port, the replies of one shard
+ * likewise wait for those of the next.
  *
- * Holding only delays output. It is limited in size and time, and ends as soon as there is more
- * output. While writes keep taking longer than the time limit, nothing is held.
+ * Holding only delays output, and is limited in size and time. Except on the standalone port, it
+ * ends as soon as there is more output. While replies keep taking longer than the time limit,
+ * nothing is held.
  *
  * No I/O and no clock: client.c sends the output and runs the timer. */
 #pragma once
@@ -35,8 +37,10 @@ static inline bool hold_is_active(const struct hold *hold) {
     return hold->session != NULL;
 }
 
-/* After input was run for a session that had no output and nothing pending before. Returns true if
- * its output is now held. */
+/* After input was run for a session that had no output and nothing pending before. If this is true,
+ * hold_begin() also applies to its later output, until more input arrives. */
+bool hold_may_follow(const struct session *session);
+/* Likewise after such input. Returns true if its output is now held. */
 bool hold_begin(struct holds *holds, struct hold *hold, struct session *session, uint64_t now_us);
 /* Before output is sent. Returns true if it has to wait; otherwise the hold has ended. Requires an
  * active hold. */

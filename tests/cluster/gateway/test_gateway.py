@@ -53,6 +53,12 @@ def converse(client, table):
         expect(got[:len(wanted)] if shards.is_error(wanted) and shards.is_error(got) else got, wanted, line)
 
 
+def takes_one_send(client, keys):
+    before = int(client.info("total_writes_processed"))
+    expect(pipeline(client, [("GET", key) for key in keys]), [None] * len(keys), "the replies")
+    return int(client.info("total_writes_processed")) - before == 2  # The other one is INFO's.
+
+
 def test_commands():
     a, b = tags(2)
     table = [
@@ -79,6 +85,8 @@ def test_commands():
         for node in first.leader(), follower(first), second[0]:
             with Connection(node.standalone) as client:
                 converse(client, table)
+        with Connection(second[0].standalone) as client:
+            await_fact(lambda: takes_one_send(client, [b, a]), "one shard's reply waits for the next one's")
         with Connection(first[0].standalone) as client:
             large = "x" * (20 << 20)
             for tag in a, b:

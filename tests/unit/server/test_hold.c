@@ -7,6 +7,10 @@ enum { NOW_US = 1000 * 1000 };
 
 #define MIXED .queue.count = 1, .queue.unsealed_writes = 1
 
+/* Only the presence of its gateway client matters. */
+static char gateway_client;
+#define FORWARDED .queue.count = 1, .gateway = (void *)&gateway_client
+
 static const struct session mixed = {MIXED, .output.size = 10};
 
 Test(hold, begins_only_for_small_replies_before_a_write) {
@@ -24,6 +28,9 @@ Test(hold, begins_only_for_small_replies_before_a_write) {
         {"QUIT", {MIXED, .output.size = 10, .ending = SESSION_ENDS_AFTER_OUTPUT}, false},
         {"unparsed input", {MIXED, .output.size = 10, .input.size = 1}, false},
         {"a subscriber", {MIXED, .output.size = 10, .subscriptions = 1}, false},
+        {"a forwarded command", {FORWARDED, .output.size = 10}, true},
+        {"forwarded, with a cache", {FORWARDED, .output.size = 10, .tracking = 1}, false},
+        {"forwarded, partly sent", {FORWARDED, .output.size = 10, .output_sent = 1}, false},
         {"a monitor", {MIXED, .output.size = 10, .monitors = true}, false},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
@@ -46,6 +53,10 @@ Test(hold, ends_when_waiting_is_pointless_or_too_long) {
         {"nothing has changed", {.queue.count = 1, .output.size = 10}, HOLD_US - 1, true},
         {"the time limit", {.queue.count = 1, .output.size = 10}, HOLD_US, false},
         {"more output", {.queue.count = 1, .output.size = 11}, 0, false},
+        {"another shard's replies", {FORWARDED, .output.size = 11}, 0, true},
+        {"those too late", {FORWARDED, .output.size = 11}, HOLD_US, false},
+        {"those too large", {FORWARDED, .output.size = HOLD_BYTES_MAX + 1}, 0, false},
+        {"a count of PUBLISH", {FORWARDED, .output.size = 11, .awaited_counts.size = 1}, 0, false},
         {"a write without a reply", {.output.size = 10}, 0, false},
         {"a blocking command", {MIXED, .output.size = 10, .queue.waiting = 1}, 0, false},
         {"the session ends", {MIXED, .output.size = 10, .ending = SESSION_ENDS_NOW}, 0, false},

@@ -171,10 +171,6 @@ void replica_session_reset(struct replica *replica, struct session *session) {
     session->protocol = 2;
     session->db = 0;
     session->no_touch = false;
-    if (session->memory.no_evict && storages_replies_as_redis_8(replica->storages)) {
-        session->memory.no_evict = false;
-        replica_client_recount(session);
-    }
     session->reply_mode = SESSION_REPLY_ON;
     buffer_clear(&session->name);
 }

@@ -100,7 +100,7 @@ static void run_restore_begin(struct source_link *link, struct command_call *cal
         return;
     }
     /* The file's pieces count as client memory, and an eviction would leave the cluster empty. */
-    client_memory_exempt(call->session);
+    replica_client_set_no_evict(call->session, true);
     link_restore_begin(link, call->client, (uint64_t)size);
     await_step(link, call,
                (struct restore_task){.task.poll = poll_begin, .index = link->restore.id});

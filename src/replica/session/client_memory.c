@@ -329,8 +329,8 @@ void client_memory_recount(struct session *session) {
     enforce_limit(session->memory.replica);
 }
 
-void client_memory_exempt(struct session *session) {
-    session->memory.no_evict = true;
+void replica_client_set_no_evict(struct session *session, bool is_on) {
+    session->memory.no_evict = is_on;
     client_memory_recount(session);
 }
 

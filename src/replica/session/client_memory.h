@@ -81,6 +81,3 @@ static inline void client_memory_end_parsing(struct session *session) {
 /* Updates the limit for the replies that this node keeps for agents, and drops the excess. Call
  * it outside the apply of an entry, which may be reading them. */
 void client_memory_limit_kept_replies(struct replica *replica);
-
-/* As CLIENT NO-EVICT ON. */
-void client_memory_exempt(struct session *session);

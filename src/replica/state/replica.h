@@ -377,6 +377,7 @@ uint64_t replica_cursors_memory(const struct replica *replica);
 uint64_t replica_arriving_memory(const struct replica *replica);
 /* Counts a client's memory again, which may evict clients. Call it about once a second. */
 void replica_client_recount(struct session *session);
+void replica_client_set_no_evict(struct session *session, bool is_on);
 /* The session is a Redis replica from now on: it is neither counted nor evicted. */
 void replica_client_stop_counting(struct session *session);
 /* For tests: while this node leads, a key that is due stays until something is applied or a read

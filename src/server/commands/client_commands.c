@@ -89,8 +89,9 @@ static void set_switch(struct command_call *call, bool *setting) {
 }
 
 static void run_no_evict(struct command_call *call) {
-    set_switch(call, &call_session(call)->memory.no_evict);
-    replica_client_recount(call_session(call));
+    bool is_on = call_session(call)->memory.no_evict;
+    set_switch(call, &is_on);
+    replica_client_set_no_evict(call_session(call), is_on);
 }
 
 static void run_no_touch(struct command_call *call) {

@@ -114,6 +114,7 @@ static bool poll_reset(struct task *task, struct command_call *call) {
     struct session *session = call_session(call);
     if (replica_session_unsubscribe(server->replica, session)) return false;
     replica_session_reset(server->replica, session);
+    if (storages_replies_as_redis_8(call->storages)) replica_client_set_no_evict(session, false);
     client_set_monitor(call_client(call), false);
     client_log_in(call_client(call));
     if (session->agent != NULL) agent_note_login(session, NULL, BYTES(""), BYTES(""));

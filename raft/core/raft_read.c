@@ -165,8 +165,10 @@ static void note_quickest(struct raft *raft) {
         bool votes = (raft_all_voters(raft) & 1u << peer->id) != 0;
         if (!votes || peer->heartbeat_acknowledged < raft->confirmed_number) continue;
         raft->quickest |= 1u << peer->id;
-        if (peer->round_trip_us > raft->quickest_trip_us)
-            raft->quickest_trip_us = peer->round_trip_us;
+        /* The smoothed time stays long for many rounds after a single stall. */
+        uint64_t trip_us = peer->last_round_trip_us < peer->round_trip_us ? peer->last_round_trip_us
+                                                                          : peer->round_trip_us;
+        if (trip_us > raft->quickest_trip_us) raft->quickest_trip_us = trip_us;
     }
 }
 

@@ -8,11 +8,9 @@
 #include "src/server/config/log_arguments.h"
 
 /* The text of an ACL file. It tells of all users: where it leaves "default" out, that one may do
- * everything, with `password` unless that is empty. False: `errors` says what is wrong in each
- * line. */
+ * everything, without a password. False: `errors` says what is wrong in each line. */
 bool user_files_read_text(const char *name, struct bytes text, const struct user_rules *by,
-                          struct bytes password, struct log_arguments *arguments,
-                          struct buffer *errors) MUST_USE;
+                          struct log_arguments *arguments, struct buffer *errors) MUST_USE;
 /* The same from a file, which may begin with a byte-order mark. `*implies_default`: the file leaves
  * "default" out, and the last argument is the line for it. */
 bool user_files_read(const char *name, const struct user_rules *by, struct log_arguments *arguments,

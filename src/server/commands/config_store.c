@@ -175,7 +175,7 @@ static bool check_commands(const struct config *next, struct bytes acl_text, str
     struct log_arguments users = {0};
     struct buffer hidden = {0};
     bool is_valid =
-        user_files_read_text(CONFIG_STRING(next, ACLFILE), acl_text, &by, BYTES(""), &users, error);
+        user_files_read_text(CONFIG_STRING(next, ACLFILE), acl_text, &by, &users, error);
     if (is_valid && !registry_rename(registry, next, &hidden))
         buffer_append_format(error, "a rename-command line is wrong: see --check-config");
     buffer_clear(&hidden);

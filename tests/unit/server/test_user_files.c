@@ -77,9 +77,8 @@ Test(user_files, are_read_as_redis_reads_them) {
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct log_arguments users = {0};
         struct buffer errors = {0}, lines = {0};
-        bool is_good =
-            user_files_read_text("u.acl", bytes_of_text(cases[i].text),
-                                 &(struct user_rules){rights, false}, BYTES(""), &users, &errors);
+        bool is_good = user_files_read_text("u.acl", bytes_of_text(cases[i].text),
+                                            &(struct user_rules){rights, false}, &users, &errors);
         log_arguments_end(&users);
         for (uint32_t j = 0; j < users.count; j++)
             buffer_append_format(&lines, "%.*s\n", (int)users.args[j].size, users.args[j].data);

@@ -314,12 +314,14 @@ static bool open_move(const struct invocation *invocation) {
     return is_known;
 }
 
+static void remove_record(const char *kind) {
+    const char *record = move_record_path(move, kind);
+    if (record != NULL) unlink(record);
+}
+
 /* Returns the nodes that may still have its password. */
 static const char *forget_redis(bool is_known) {
-    for (const char *const *kind = WORDS("followed", "copied"); is_known && *kind != NULL; kind++) {
-        const char *record = move_record_path(move, *kind);
-        if (record != NULL) unlink(record);
-    }
+    if (is_known) remove_record("followed");
     return move_clear_link(move);
 }
 
@@ -367,6 +369,7 @@ static int run(const struct invocation *invocation) {
     progress("The cluster accepts writes, and no longer follows Redis.");
     disconnect_clients();
     int64_t minimum = promotes ? remote_min_replicas(&move->redis) : -1;
+    if (is_known) remove_record("copied"); /* An abort keeps it, because the users stay. */
     const char *failures = forget_redis(is_known),
                *name = is_known ? remote_name(&move->redis) : "Redis";
     if (minimum >= 0 && minimum < FENCE)

@@ -85,7 +85,8 @@ def test_copied_users_that_redis_revokes():
         ask(redis, f"ACL {change}")
     for line in ("SETUSER own on >3", "SETUSER widened +keys"):
         node.do("ACL", *line.split())
-    run(admin, 0, "has all data", "follow", url(redis))
+    run(admin, 0, "follows no Redis", "follow", "--abort")
+    run(admin, 0, "has all data", "follow", url(redis), "--yes")
     run(admin, 1, "were copied: deleted disabled limited rotated\n", "cut-over")
     run(admin, 0, "can begin", "cut-over", "--dry-run", "--skip-users")
     for change in changes:

@@ -26,7 +26,7 @@ def write_lines(path, lines):
 
 
 def write_acl_file(path, lines):
-    """It always names `default`. Otherwise ACL LOAD would keep a requirepass in Hamok, and drop it in Redis."""
+    """It always names `default`. Otherwise ACL LOAD would keep that user in Hamok, and reset it in Redis."""
     has_default = any(line.startswith("user default ") for line in lines)
     write_lines(path, [*FIXED_USERS, *lines, *([] if has_default else ["user default on nopass ~* &* +@all"])])
 

@@ -38,24 +38,19 @@ bool file_users_read(const struct server *server, struct log_arguments *lines,
     bool has_rules = name[0] != '\0' || config_is_witness(config);
     struct user_rules by = {has_rules ? storages_rights(scratch, server->registry) : NULL,
                             CONFIG_NUMBER(config, ACL_PUBSUB_DEFAULT) == 0 /* allchannels */};
-    struct log_arguments all = {0};
     struct buffer wrong = {0};
-    bool implies_default = false;
-    if (name[0] == '\0') user_lines_add(config, &all);
-    bool is_good = name[0] == '\0' || user_files_read(name, &by, &all, &implies_default, &wrong);
-    log_arguments_end(&all);
+    if (name[0] == '\0') user_lines_add(config, lines);
+    bool is_good = name[0] == '\0' || user_files_read(name, &by, lines, &wrong);
+    log_arguments_end(lines);
     if (is_good) {
-        log_arguments_add_all(lines, all.args, all.count - implies_default);
-        log_arguments_end(lines);
         is_good =
-            !config_is_witness(config) || save_for_witness(scratch, &by, &all, of_witness, error);
+            !config_is_witness(config) || save_for_witness(scratch, &by, lines, of_witness, error);
     } else {
         user_lines_add_remedy(&wrong);
         buffer_append_format(error, "Aborting startup because of ACL errors: %.*s", (int)wrong.size,
                              wrong.data);
     }
     buffer_clear(&wrong);
-    log_arguments_clear(&all);
     storages_destroy(scratch);
     return is_good;
 }

@@ -166,9 +166,8 @@ static void read_line(struct reading *reading, struct bytes text) {
     buffer_clear(&line);
 }
 
-static bool read_text(const char *name, struct bytes text, const struct user_rules *by,
-                      struct log_arguments *arguments, bool *implies_default,
-                      struct buffer *errors) {
+bool user_files_read_text(const char *name, struct bytes text, const struct user_rules *by,
+                          struct log_arguments *arguments, struct buffer *errors) {
     struct reading reading = {.name = name,
                               .file = hidden_text_begin(text, false),
                               .by = by,
@@ -179,8 +178,6 @@ static bool read_text(const char *name, struct bytes text, const struct user_rul
         reading.line++;
         read_line(&reading, line);
     }
-    *implies_default = table_get(reading.users, BYTES("default")) == NULL;
-    if (*implies_default) log_arguments_add(arguments, BYTES("default on nopass ~* &* +@all"));
     for (uint32_t i = 0; i < table_size(reading.users); i++) {
         struct buffer *entry = table_at(reading.users, i);
         buffer_clear(entry);
@@ -193,21 +190,10 @@ static bool read_text(const char *name, struct bytes text, const struct user_rul
     return false;
 }
 
-bool user_files_read_text(const char *name, struct bytes text, const struct user_rules *by,
-                          struct log_arguments *arguments, struct buffer *errors) {
-    bool implies_default;
-    return read_text(name, text, by, arguments, &implies_default, errors);
-}
-
 void user_files_list_named(struct bytes text, struct log_arguments *lines) {
-    struct log_arguments all = {0};
     struct buffer errors = {0};
-    bool implies_default;
-    (void)read_text("", text, NULL, &all, &implies_default, &errors);
-    log_arguments_end(&all);
-    log_arguments_add_all(lines, all.args, all.count - implies_default);
+    if (!user_files_read_text("", text, NULL, lines, &errors)) log_arguments_clear(lines);
     log_arguments_end(lines);
-    log_arguments_clear(&all);
     buffer_clear(&errors);
 }
 
@@ -237,10 +223,10 @@ bool user_files_fetch(const char *name, struct buffer *lines, struct buffer *err
 }
 
 bool user_files_read(const char *name, const struct user_rules *by, struct log_arguments *arguments,
-                     bool *implies_default, struct buffer *errors) {
+                     struct buffer *errors) {
     struct buffer lines = {0};
     bool is_read = user_files_fetch(name, &lines, errors) &&
-                   read_text(name, buffer_bytes(&lines), by, arguments, implies_default, errors);
+                   user_files_read_text(name, buffer_bytes(&lines), by, arguments, errors);
     buffer_clear(&lines);
     return is_read;
 }

@@ -301,7 +301,16 @@ static bool read_file(struct file_work *work) {
     return user_files_fetch(work->path.data, &work->text, &work->error);
 }
 
+/* RAFT USERS needs a line, also for a file without users. */
+static void add_default_user(const struct command_call *call, struct log_arguments *arguments) {
+    struct buffer line = {0};
+    print_user(call, BYTES("default"), user_print_for_file, &line);
+    log_arguments_add(arguments, bytes_slice(buffer_bytes(&line), strlen("user "), SIZE_MAX));
+    buffer_clear(&line);
+}
+
 static void finish_load(struct file_work *work, struct command_call *call) {
+    enum { HEAD_COUNT = 4 };
     struct server *server = call_server(call);
     struct log_arguments *arguments = server->user_arguments;
     bool is_open = is_open_to_channels(call);
@@ -311,11 +320,9 @@ static void finish_load(struct file_work *work, struct command_call *call) {
     log_arguments_add(arguments, BYTES("users"));
     log_arguments_add(arguments, BYTES("all"));
     log_arguments_add(arguments, is_open ? BYTES("allchannels") : BYTES("resetchannels"));
-    /* A file that merely omits "default" must not open a node that has a requirepass. */
-    struct bytes password =
-        server_lets_in(server) ? BYTES("") : CONFIG_BYTES(&server->config, REQUIREPASS);
     if (work->has_succeeded && user_files_read_text(work->path.data, buffer_bytes(&work->text), &by,
-                                                    password, arguments, &work->error)) {
+                                                    arguments, &work->error)) {
+        if (arguments->count == HEAD_COUNT) add_default_user(call, arguments);
         log_arguments_end(arguments);
         startup_driver_note_acl_load(server, buffer_bytes(&work->text));
         call->instead = command_by_id(call->registry, COMMAND_ID_RAFT_USERS);

@@ -200,12 +200,12 @@ def test_overridden_password_is_a_warning():
         await_fact(lambda: "Without effect: requirepass" in log(node), "beside a line for the default user")
 
 
-def test_acl_load_keeps_requirepass():
+def test_acl_load_keeps_an_unnamed_default_user():
     with cluster(1, "requirepass p") as (node,):
         edit(node, "requirepass p", "aclfile users.acl")
         for line, wanted in ((f"user a on >1 {ALL}", (["p"], False)),
                              (f"user default on >q {ALL}", (["q"], False)),
-                             ("", (["p"], False)),
+                             ("", (["q"], False)),
                              (f"user default on nopass {ALL}", ([], True)),
                              ("", ([], True))):
             write(node, line, name="users.acl")
@@ -219,6 +219,10 @@ def test_acl_file_without_default_leaves_requirepass(count):
         for node in members:
             expect((logins(node, "p", "q"), is_open(node)), (["p"], False), "in a new cluster")
             check("Without effect" not in log(node), "there is no warning")
+        expect(do(members[0], "CONFIG SET requirepass q"), "+OK", "a new password")
+        write(members[-1], "user a on >1", name="users.acl")
+        expect(do(members[-1], "ACL LOAD"), "+OK", "ACL LOAD on a node whose file has the old one")
+        expect(logins(members[0], "p", "q"), ["q"], "the old one stays revoked")
         for lines, wanted in ((["requirepass q"], (["q"], False)), ([], ([], True)),
                               (["requirepass p"], (["p"], False))):
             for node in members:

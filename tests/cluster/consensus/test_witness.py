@@ -216,6 +216,18 @@ def test_only_witnesses():
         expect_exit(first, "no voter of the cluster is a data node")
 
 
+def test_requirepass_beside_an_acl_file():
+    with stopped() as members:
+        witness = members[2]
+        users = pathlib.Path(witness.directory + ".acl")
+        users.write_text("user probe on >probe +ping\n")
+        witness.command += ["--aclfile", str(users), "--requirepass", "secret"]
+        start(*members)
+        with Connection(witness) as client:
+            expect_error(client.ask("INFO"), "NOAUTH")
+            expect([client.ask("AUTH probe probe"), client.ask("AUTH secret")], ["+OK", "+OK"], "both logins")
+
+
 def test_shared_configuration():
     with stopped() as members:
         first, _, witness = members

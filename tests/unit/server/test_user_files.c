@@ -11,7 +11,6 @@
 
 #define END                                                                                        \
     "WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
-#define OPEN "default on nopass ~* &* +@all\n"
 #define SECRET "#2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b"
 #define HASH_SECRET "#be657c0527e122bf93bc735999cd7e0d66bd79b63c0db52be26981c7bbb91e92"
 #define NBSP "\xc2\xa0"
@@ -23,9 +22,9 @@
 static const struct {
     const char *text, *lines, *errors;
 } cases[] = {
-    {"", OPEN, ""},
+    {"", "", ""},
     {"user b on >secret\nuser c off &a  \t \r\n\n",
-     "b on #2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b\nc off &a\n" OPEN, ""},
+     "b on #2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b\nc off &a\n", ""},
     {"user b on (+get ~a) ~c\nuser default off", "b on (+get ~a) ~c\ndefault off\n", ""},
     {"user b on \"unbalanced\n", NULL, "u.acl:1: Syntax error. " END},
     {"usr b on\nuser\nuser b on +foo +bar ~* ~a #12\n", NULL,
@@ -37,17 +36,17 @@ static const struct {
      "empty list of patterns. " END},
     {"user b on\nuser b off\n  \n#comment\nuser c on \"~a b\" '(+get ~a)' &x\n", NULL,
      "WARNING: Duplicate user 'b' found on line 2. u.acl:5: Syntax error. " END},
-    {"# user a on\n  #\nuser b on\n", "b on\n" OPEN, ""},
+    {"# user a on\n  #\nuser b on\n", "b on\n", ""},
     {"user b on (+get ~a) &x\t+@al\n", NULL,
      "u.acl:1: Error in applying operation '+@al': Unknown command or category name in ACL. " END},
-    {"user  b  on\n", "b on\n" OPEN, ""},
+    {"user  b  on\n", "b on\n", ""},
     {"user\tdefault\t\ton\t>secret\t~*\r\n", "default on " SECRET " ~*\n", ""},
-    {"user b (+get\t~a)\t(+set ~b)\t+del\n", "b (+get\t~a) (+set ~b) +del\n" OPEN, ""},
-    {"user b (~a)\t+get) +del\n", "b (~a)\t+get) +del\n" OPEN, ""}, /* as ACL SAVE writes "~a)" */
-    {"user  on -@all\n", " on -@all\n" OPEN, ""},                   /* the empty name */
+    {"user b (+get\t~a)\t(+set ~b)\t+del\n", "b (+get\t~a) (+set ~b) +del\n", ""},
+    {"user b (~a)\t+get) +del\n", "b (~a)\t+get) +del\n", ""}, /* as ACL SAVE writes "~a)" */
+    {"user  on -@all\n", " on -@all\n", ""},                   /* the empty name */
     {"user default off # no logins (yet)\n", NULL, COMMENT},
     {"user b (+get)\t#comment (x)\n", NULL, COMMENT},
-    {"user b >#secret ~#a\n", "b " HASH_SECRET " ~#a\n" OPEN, ""},
+    {"user b >#secret ~#a\n", "b " HASH_SECRET " ~#a\n", ""},
     {"user default" NBSP "off\n", NULL, INVISIBLE(13)},
     {"user default\xa0off\n", NULL, INVISIBLE(13)},
     {"user default\xe2\x80\x8b off\n", NULL, INVISIBLE(13)},
@@ -56,7 +55,7 @@ static const struct {
     {"user default on nopass ~a" NBSP "&* +@all\n", NULL, INVISIBLE(26)},
     {"user default on nopass ~* &* +@all" NBSP "\n", NULL, INVISIBLE(35)},
     {"# a" NBSP "b\nuser l\xc3\xa0 ~\xd9\x87\xe2\x80\x8c\xd9\x87\n",
-     "l\xc3\xa0 ~\xd9\x87\xe2\x80\x8c\xd9\x87\n" OPEN, ""},
+     "l\xc3\xa0 ~\xd9\x87\xe2\x80\x8c\xd9\x87\n", ""},
     {"user a" NBSP "b on ~c" NBSP " &* -@all\nuser default off\n",
      "a" NBSP "b on ~c" NBSP " &* -@all\ndefault off\n", ""}, /* as ACL SAVE writes it */
     {"# locked\ruser default off\n", NULL,

@@ -45,9 +45,12 @@ void sort_least(void *elements, size_t count, size_t size, size_t wanted,
     if (wanted == 0) return;
     if (wanted < count / 4) {
         struct heap heap = {elements, wanted, size, compare};
+        char *end = heap.elements + count * size;
+        /* In descending input, such as a list of ids from LPUSH, every element would enter. */
+        if (compare(end - size, heap.elements) < 0)
+            swap(heap.elements, end - wanted * size, wanted * size);
         for (size_t at = wanted / 2; at > 0; at--)
             sink(&heap, at - 1);
-        char *end = heap.elements + count * size;
         for (char *further = heap.elements + wanted * size; further < end; further += size) {
             if (compare(further, heap.elements) > 0) continue;
             swap(further, heap.elements, size);

@@ -43,7 +43,7 @@ SPECIALIZED bit_vector finish(enum bit_operation operation, struct partial_resul
 }
 
 /* The line at this offset. If the source ends earlier, it is a copy in `padded`. */
-static const char *line_of(struct bytes source, size_t at, char padded[LINE_SIZE]) {
+SPECIALIZED const char *line_of(struct bytes source, size_t at, char padded[LINE_SIZE]) {
     if (LIKELY(at + LINE_SIZE <= source.size)) return source.data + at;
     memset(padded, 0, LINE_SIZE);
     if (at < source.size) memcpy(padded, source.data + at, source.size - at);

@@ -1,12 +1,10 @@
-"""GET with `raft-read-mode index` compared with `lease`: on one node, and on the leader and a follower of three."""
-import argparse
+"""GET with `raft-read-mode index` compared with `lease`, on three nodes. `--at` chooses the node."""
 import functools
 
 import contenders
 from contenders import CLIENTS, Run, ratio, thousands
 
 LOADS = [(1, 1), (CLIENTS, 1), (CLIENTS, 16)]  # clients and pipeline depth
-PLACES = {1: {"leader": "Single node"}, 3: {"leader": "Leader of three", "follower": "Follower of three"}}
 
 
 def run_once(options, clusters, load, contender):
@@ -19,15 +17,11 @@ def run_once(options, clusters, load, contender):
 
 def measure_read_modes(options, report):
     rows = []
-    for count, places in PLACES.items():
-        lease, index = (contenders.hamok(options, count, ["--raft-read-mode", mode]) for mode in ("lease", "index"))
-        with contenders.running(options, [lease, index]) as clusters:
-            for place, name in places.items():
-                placed = argparse.Namespace(**{**vars(options), "at": place})
-                for load in LOADS:
-                    run = functools.partial(run_once, placed, clusters, load)
-                    runs = contenders.alternate(options, [lease, index], run)
-                    rows.append([name, *map(str, load), thousands(runs[index]), thousands(runs[lease]),
-                                 ratio(runs[index], runs[lease]).text()])
+    lease, index = (contenders.hamok(options, 3, ["--raft-read-mode", mode]) for mode in ("lease", "index"))
+    with contenders.running(options, [lease, index]) as clusters:
+        for load in LOADS:
+            runs = contenders.alternate(options, [lease, index], functools.partial(run_once, options, clusters, load))
+            rows.append([*map(str, load), thousands(runs[index]), thousands(runs[lease]),
+                         ratio(runs[index], runs[lease]).text()])
     report.block("read-modes", "GETs per second by raft-read-mode",
-                 ["Node", "Clients", "Pipeline", "`index`", "`lease`", "Ratio"], rows)
+                 ["Clients", "Pipeline", "`index`", "`lease`", "Ratio"], rows)

@@ -1,7 +1,7 @@
 /* bit_operation.c: see bit_operation.h.
  *
- * The result is computed one cache line at a time in vector registers, so each byte of a source is
- * read once and each byte of the result is written once. */
+ * The result is computed in blocks that stay in the first-level cache while each source is added.
+ */
 #include "storages/record/bit_operation.h"
 
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 
 typedef uint64_t bit_vector __attribute__((vector_size(16)));
 
-enum { LINE_SIZE = 64, LINE_VECTORS = LINE_SIZE / sizeof(bit_vector) };
+enum { BLOCK_VECTORS = 64, BLOCK_SIZE = BLOCK_VECTORS * sizeof(bit_vector) };
 
 struct operands {
     struct bytes first;
@@ -42,39 +42,44 @@ SPECIALIZED bit_vector finish(enum bit_operation operation, struct partial_resul
     return partial.bits;
 }
 
-/* The line at this offset. If the source ends earlier, it is a copy in `padded`. */
-SPECIALIZED const char *line_of(struct bytes source, size_t at, char padded[LINE_SIZE]) {
-    if (LIKELY(at + LINE_SIZE <= source.size)) return source.data + at;
-    memset(padded, 0, LINE_SIZE);
+/* The `size` bytes at this offset. If the source ends earlier, they are a copy in `padded`. */
+static const char *block_of(struct bytes source, size_t at, size_t size, char *padded) {
+    if (LIKELY(at + size <= source.size)) return source.data + at;
+    memset(padded, 0, size);
     if (at < source.size) memcpy(padded, source.data + at, source.size - at);
     return padded;
 }
 
-static bit_vector vector_of(const char *line, size_t index) {
+static bit_vector vector_of(const char *block, size_t index) {
     bit_vector vector;
-    memcpy(&vector, line + index * sizeof(vector), sizeof(vector));
+    memcpy(&vector, block + index * sizeof(vector), sizeof(vector));
     return vector;
 }
 
-SPECIALIZED void compute_line(enum bit_operation operation, struct operands operands, size_t at,
-                              char result[LINE_SIZE]) {
-    char padded[LINE_SIZE];
-    struct partial_result partial[LINE_VECTORS];
-    const char *line = line_of(operands.first, at, padded);
-#pragma GCC unroll 4
-    for (size_t i = 0; i < LINE_VECTORS; i++)
-        partial[i] = (struct partial_result){.bits = vector_of(line, i)};
+SPECIALIZED void compute_block(enum bit_operation operation, struct operands operands, size_t at,
+                               size_t vectors, char *result) {
+    size_t size = vectors * sizeof(bit_vector);
+    char padded[BLOCK_SIZE];
+    bit_vector extra[BLOCK_VECTORS] = {0};
+    const char *bits = block_of(operands.first, at, size, result);
     for (uint32_t other = 0; other < operands.other_count; other++) {
-        line = line_of(operands.others[other], at, padded);
+        const char *block = block_of(operands.others[other], at, size, padded);
 #pragma GCC unroll 4
-        for (size_t i = 0; i < LINE_VECTORS; i++)
-            add_source(operation, &partial[i], vector_of(line, i));
+        for (size_t i = 0; i < vectors; i++) {
+            struct partial_result partial = {vector_of(bits, i), extra[i]};
+            add_source(operation, &partial, vector_of(block, i));
+            memcpy(result + i * sizeof(bit_vector), &partial.bits, sizeof(bit_vector));
+            extra[i] = partial.extra;
+        }
+        bits = result;
         /* The remaining sources have ended too, and more zeros would change nothing. */
         if (operands.others[other].size <= at) break;
     }
-#pragma GCC unroll 4
-    for (size_t i = 0; i < LINE_VECTORS; i++) {
-        bit_vector vector = finish(operation, partial[i]);
+    bool is_final = operation == BIT_AND || operation == BIT_OR || operation == BIT_XOR;
+    if (is_final && bits == result) return;
+    for (size_t i = 0; i < vectors; i++) {
+        bit_vector vector =
+            finish(operation, (struct partial_result){vector_of(bits, i), extra[i]});
         memcpy(result + i * sizeof(vector), &vector, sizeof(vector));
     }
 }
@@ -82,10 +87,10 @@ SPECIALIZED void compute_line(enum bit_operation operation, struct operands oper
 SPECIALIZED void compute(enum bit_operation operation, struct operands operands, char *result,
                          size_t size) {
     size_t at = 0;
-    for (; at + LINE_SIZE <= size; at += LINE_SIZE)
-        compute_line(operation, operands, at, result + at);
-    char last[LINE_SIZE];
-    compute_line(operation, operands, at, last);
+    for (; at + BLOCK_SIZE <= size; at += BLOCK_SIZE)
+        compute_block(operation, operands, at, BLOCK_VECTORS, result + at);
+    char last[BLOCK_SIZE];
+    compute_block(operation, operands, at, (size - at) / sizeof(bit_vector) + 1, last);
     memcpy(result + at, last, size - at);
 }
 

@@ -150,8 +150,8 @@ static bool is_set_in(struct bytes text, size_t bit) {
 
 Test(bitmaps, operations_on_sources_of_unequal_sizes_match_their_definitions) {
     enum { ROUNDS = 400, SOURCES_MAX = 5 };
-    static const size_t sizes[] = {0, 1, 63, 64, 65, 128, 200};
-    char data[SOURCES_MAX][200], result[200];
+    static const size_t sizes[] = {0, 1, 15, 16, 200, 1023, 1024, 1025, 2100};
+    char data[SOURCES_MAX][2100], result[2100];
     struct random random;
     random_init(&random, 1);
     for (uint32_t round = 0; round < ROUNDS; round++) {

@@ -7,7 +7,7 @@
 #include "src/replica/cluster/usage_polls.h"
 
 #include "base/table.h"
-#include "src/replica/remote/all_keys.h"
+#include "src/replica/state/script_ids.h"
 #include "storages/core/cluster/wire.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/generic/keys.h"

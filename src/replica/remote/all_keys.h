@@ -12,25 +12,9 @@
 #pragma once
 
 #include "src/replica/remote/protocol.h"
+#include "src/replica/state/script_ids.h"
 
 enum { ID_INFO = 770 }; /* of its row in src/server/commands/server_commands.c */
-
-/* Of rows in src/lua/script_commands.c. */
-enum {
-    ID_SCRIPT_SHOW = 869,
-    ID_EVAL,
-    ID_EVALSHA,
-    ID_EVAL_RO,
-    ID_EVALSHA_RO,
-    ID_SCRIPT_LOAD = 875,
-    ID_SCRIPT_EXISTS,
-    ID_SCRIPT_FLUSH,
-};
-
-/* Whether the command's first argument is a script's hash. */
-static inline bool names_script(uint16_t id) {
-    return UNLIKELY(id == ID_EVALSHA || id == ID_EVALSHA_RO);
-}
 
 struct all_keys_part {
     struct slot_range range;      /* its first slot selects the shard */

@@ -77,7 +77,7 @@ struct session_memory {
     bool claims_for_read, was_refused; /* such a claim is refused instead of evicting it */
     bool holds_pop;                    /* client_memory_expect_pop() */
     bool follows_refused_read;         /* the rest of its query buffer does */
-    bool no_evict; /* CLIENT NO-EVICT */
+    bool no_evict;                     /* CLIENT NO-EVICT */
 };
 
 /* A client's search queries: search/search_internal.h. A position counts the entries of the reply

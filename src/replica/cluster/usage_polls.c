@@ -7,9 +7,9 @@
 #include "src/replica/cluster/usage_polls.h"
 
 #include "base/table.h"
-#include "src/replica/state/script_ids.h"
 #include "storages/core/cluster/wire.h"
 #include "storages/core/keyspace/state.h"
+#include "storages/core/scripts/script_ids.h"
 #include "storages/generic/keys.h"
 
 enum {

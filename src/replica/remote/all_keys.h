@@ -12,7 +12,7 @@
 #pragma once
 
 #include "src/replica/remote/protocol.h"
-#include "src/replica/state/script_ids.h"
+#include "storages/core/scripts/script_ids.h"
 
 enum { ID_INFO = 770 }; /* of its row in src/server/commands/server_commands.c */
 

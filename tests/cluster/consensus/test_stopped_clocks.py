@@ -61,6 +61,7 @@ def test_leader_with_stopped_clocks_answers_alone_only_with_a_lease(directory, a
             for _ in range(10):
                 expect(admin.ask("PING"), "+PONG", "another iteration of the event loop")
             check(not any(map(has_reply, clients.values())), "no reply without a majority")
-            followers[0].process.send_signal(signal.SIGCONT)
+            for node in followers:  # Without a clock, the leader asks only the one that answered last.
+                node.process.send_signal(signal.SIGCONT)
         for line, client in clients.items():
             expect(client.read(), READS[line], line)

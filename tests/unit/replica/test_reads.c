@@ -105,9 +105,9 @@ Test(reads, take_no_more_packets_than_a_quorum_needs) {
         const char *commands, *replies;
         uint32_t packets;
     } cases[] = {
-        {3, true, "GET k\r\nGET k\r\n", "$-1\r\n$-1\r\n", 2},
+        {3, true, "GET k\r\nGET k\r\n", "$-1\r\n$-1\r\n", 1},
         {3, false, "GET k\r\nGET k\r\n", "$-1\r\n$-1\r\n", 1},
-        {5, false, "GET k\r\n", "$-1\r\n", 5},
+        {5, false, "GET k\r\n", "$-1\r\n", 3},
         {3, true, "GET k\r\nSET a 1\r\nGET k\r\n", "$-1\r\n+OK\r\n$-1\r\n", 0},
         {3, false, "GET k\r\nSET a 1\r\n", "$-1\r\n+OK\r\n", 0},
     };

@@ -149,6 +149,24 @@ static bool is_probe(const struct command_call *call, struct habit habit) {
     return UNLIKELY(call->is_trial) && habit_is_new(habit);
 }
 
+/* For a program whose flags allow writes. If it returns true, it has replied with the error. */
+static bool refuse_declared_writes(struct command_call *call, bool may_take_memory) {
+    const char *refusal = restriction_write_refusal(call->restrictions);
+    if (refusal == NULL && (call->command->flags & COMMAND_READONLY) != 0)
+        refusal = "ERR Can not execute a script with write flag using *_ro command.";
+    if (refusal == NULL) refusal = storages_read_only_error(call->storages);
+    if (refusal != NULL) {
+        reply_error(call->reply, refusal);
+        return true;
+    }
+    const struct meter *meter = storages_meter(call->storages);
+    bool is_full = intake_refuses_script(meter, NULL) && !call->only_reads;
+    if (may_take_memory || !(call->is_out_of_memory || is_full)) return false;
+    reply_error(call->reply,
+                call->is_out_of_memory ? caller_no_memory : intake_refusal(meter).text);
+    return true;
+}
+
 struct run_result {
     bool may_have_written;
     bool was_stopped; /* by a client or by its budget */
@@ -170,28 +188,8 @@ static struct run_result run_program(struct command_call *call,
         reply_error(call->reply, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
         return (struct run_result){0};
     }
-    const char *refusal = restriction_write_refusal(call->restrictions);
-    if (UNLIKELY(refusal != NULL) && shebang->is_there && !writes_nothing) {
-        reply_error(call->reply, refusal);
+    if (shebang->is_there && !writes_nothing && refuse_declared_writes(call, may_take_memory))
         return (struct run_result){0};
-    }
-    if (must_not_write && shebang->is_there && !writes_nothing) {
-        reply_error(call->reply,
-                    "ERR Can not execute a script with write flag using *_ro command.");
-        return (struct run_result){0};
-    }
-    if (shebang->is_there && !writes_nothing && storages_read_only_error(call->storages) != NULL) {
-        reply_error(call->reply, storages_read_only_error(call->storages));
-        return (struct run_result){0};
-    }
-    const struct meter *meter = storages_meter(call->storages);
-    bool is_full = intake_refuses_script(meter, NULL) && !call->only_reads;
-    if ((call->is_out_of_memory || is_full) && shebang->is_there && !writes_nothing &&
-        !may_take_memory) {
-        reply_error(call->reply,
-                    call->is_out_of_memory ? caller_no_memory : intake_refusal(meter).text);
-        return (struct run_result){0};
-    }
     struct caller caller;
     caller_init(&caller, call, must_not_write || writes_nothing);
     caller.may_take_memory = may_take_memory;

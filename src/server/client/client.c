@@ -580,6 +580,7 @@ void client_flush(struct client *client, struct replica_moment moment) {
         replica_client_departs(client->server->replica, session, DEPARTURE_CLOSING);
     /* Its commands may have run after a wait, outside run_input(). */
     hangups_review(&client->server->client_list->hangups, &client->hangup);
+    if (UNLIKELY(client->awaits_maxmemory)) return;
     if (hold_is_active(&client->hold)) {
         if (hold_continues(&client->server->client_list->holds, &client->hold, moment.now_us))
             return;

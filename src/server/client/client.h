@@ -48,6 +48,7 @@ struct client {
     uint8_t quick_reads;    /* in a row, up to QUICK_READS_OF_BUSY */
     bool had_large_output;  /* in its last send: it borrows the spare output buffer */
     bool may_hold;          /* hold_may_follow() after its last input */
+    bool awaits_maxmemory;  /* its output is held: startup_driver_hold_for_maxmemory() */
     bool follows_redirects; /* CLIENT CAPA redirect */
 
     /* src/server/psync/link.h */

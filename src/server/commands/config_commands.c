@@ -396,6 +396,8 @@ static void defer_maxmemory(struct command_call *call, const struct config *want
     startup_driver_defer_maxmemory(server, config_maxmemory_setting(wanted), is_authorized);
     server_look_at_memory(server);
     process_memory_report_room(server);
+    if (why_not_in_part(call) == NULL && call_client(call) != NULL)
+        startup_driver_hold_for_maxmemory(call_client(call));
     if (identity_known(&server->identity).count > 1 && why_not_in_part(call) != NULL)
         log_line(
             &server->log, LOG_LEVEL_WARNING,

@@ -24,7 +24,7 @@
 
 /* After those of membership.c and auth_cache.c. */
 static const uint64_t PLAN_REQUEST = (1ull << 62) + 2;
-static const uint64_t source_retry_us = 200L * 1000;
+static const uint64_t source_retry_us = 200L * 1000, maxmemory_hold_us = 5000L * 1000;
 
 struct startup_driver {
     struct startup *machine;
@@ -34,6 +34,7 @@ struct startup_driver {
     struct buffer noted_source; /* the directive replicaof, for `source_note` */
     uint64_t barrier;           /* begun when the node first served; 0: not yet */
     uint64_t maxmemory_barrier; /* begun at the last deferred CONFIG SET maxmemory, or 0 */
+    uint64_t held_until_us;     /* for the clients with `awaits_maxmemory`; 0: there are none */
     bool is_submitting;
     struct buffer reply;
 
@@ -86,6 +87,24 @@ void startup_driver_defer_maxmemory(struct server *server, int64_t value, bool i
     struct startup_facts facts = gather_facts(server);
     server->startup_driver->maxmemory_barrier = replica_barrier_begin(server->replica);
     startup_defer_maxmemory(server->startup_driver->machine, &facts, value, is_authorized);
+}
+
+void startup_driver_hold_for_maxmemory(struct client *client) {
+    client->awaits_maxmemory = true;
+    client->server->startup_driver->held_until_us = clock_us() + maxmemory_hold_us;
+}
+
+static void release_held_clients(struct server *server) {
+    struct startup_driver *driver = server->startup_driver;
+    if (server->startup->deferred_maxmemory != MAXMEMORY_UNSET &&
+        clock_us() < driver->held_until_us)
+        return;
+    driver->held_until_us = 0;
+    for (struct client *client = server->clients; client != NULL; client = client->next) {
+        if (!client->awaits_maxmemory) continue;
+        client->awaits_maxmemory = false;
+        client_flush(client, server_moment(server));
+    }
 }
 
 /* --- actions ---------------------------------------------------------------------------------- */
@@ -200,6 +219,7 @@ struct startup_outcome startup_driver_tend(struct server *server) {
         driver->reply.size = 0;
         carry_out(server, &actions);
     }
+    if (driver->held_until_us != 0) release_held_clients(server);
     (void)flush_files(server);
     return (struct startup_outcome){actions.opens, actions.exits};
 }

@@ -4,6 +4,7 @@
 
 #include "src/server/state/server_state.h"
 
+struct client;
 struct command_call;
 
 /* Reads the users of the files, and sets server->startup. Call it while server->config still has
@@ -33,6 +34,8 @@ enum startup_verdict startup_driver_admit(const struct server *server,
 
 /* See startup_defer_maxmemory(). */
 void startup_driver_defer_maxmemory(struct server *server, int64_t value, bool is_authorized);
+/* Holds the client's replies until the deferred value is committed, or for a few seconds. */
+void startup_driver_hold_for_maxmemory(struct client *client);
 
 /* Once the directive replicaof has been dealt with, sets it to the source that the cluster has. */
 void startup_driver_refresh_source(struct server *server);

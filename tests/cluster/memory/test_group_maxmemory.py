@@ -79,6 +79,21 @@ def test_forms_of_the_command(cluster):
         await_limit([node], number * 512)
 
 
+@pytest.mark.cluster(nodes=1)
+@pytest.mark.parametrize("lines", [
+    ["WATCH key", "MULTI", "CONFIG SET maxmemory 901mb", "EXEC"],
+    ["CONFIG SET maxmemory 901mb requirepass secret"],
+    ["MULTI", "CONFIG SET maxmemory 901mb requirepass secret", "EXEC"]], ids=["watch", "password", "multi"])
+def test_crash_after_the_reply(cluster, lines):
+    """In these forms, the limit follows in an entry of its own."""
+    with Connection(cluster[0]) as client:
+        check([client.ask(line) for line in lines][-1] in ("+OK", ["+OK"]), "the command succeeds")
+        restart(cluster)
+    with Connection(cluster[0]) as client:
+        client.ask("AUTH secret")
+        expect(client.info("maxmemory"), str(901 * MB), "the limit")
+
+
 @pytest.mark.no_sanitizers
 def test_pipeline_and_exhausted_node():
     with limited("rlimit", [64]) as (node,), Connection(node) as client:

@@ -158,7 +158,11 @@ void replica_reload_fetched(struct replica *replica, const struct journal_fetche
         if (entry_index(fetched->entries[i].image) > replica->applied_index) break;
         problem = replay_apply(reload->replay, fetched->entries[i].image);
     }
-    replica->reload_kept_bytes = storages_ledgers(replay_storages(reload->replay))->kept_bytes;
+    /* The new state will take over this node's messages, so it needs no second copy. */
+    struct ledgers *ledgers = storages_ledgers(replay_storages(reload->replay));
+    while (ledgers->blocks.next != NULL)
+        ledgers_drop_block(ledgers, (struct message_block *)ledgers->blocks.next);
+    replica->reload_kept_bytes = ledgers->kept_bytes;
     if (problem != NULL) fail(replica, "the Raft log", problem);
 }
 

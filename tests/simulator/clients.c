@@ -1437,7 +1437,7 @@ static bool read_results(struct history_operation *operation, enum waiting_for w
 static void take_news(struct world *world, uint32_t index, const struct reply_value *value) {
     struct client *client = &world->clients->at[index];
     if (client->uses_agent) {
-        agents_check_reply(world, index, client->listens, client->asked_us, value);
+        agents_check_reply(world, index, client->asked_us, value);
         client->asked_us = world->now_us; /* It waits for the next message from now on. */
     }
     if (value->type == REPLY_ERROR) {
@@ -1520,7 +1520,7 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
     if (standalone_has_client(world, index))
         standalone_errors_check(world, client->connection, waiting_at(client, 0)->sent_us, value);
     if (client->uses_agent && !may_lose_agent(client))
-        agents_check_reply(world, index, client->listens, waiting_at(client, 0)->sent_us, value);
+        agents_check_reply(world, index, waiting_at(client, 0)->sent_us, value);
     /* The connection ends now, except after a command that has run for some of its keys. */
     if (dialogue_is_error(value, "UNKNOWN this command was executed for only")) {
         disconnect(world, index);
@@ -1695,8 +1695,7 @@ void clients_bytes_at_client(struct world *world, struct event *event) {
     } else if (client->connection == connection) {
         if (event->chunk == NULL) {
             if (client->uses_agent && !may_lose_agent(client))
-                agents_check_reply(world, connection->client, client->listens, client->asked_us,
-                                   NULL);
+                agents_check_reply(world, connection->client, client->asked_us, NULL);
             world_trace(world, connection->id, "c%u: n%u has closed", connection->client,
                         connection->node);
             lose_connection(world, connection->client, false);

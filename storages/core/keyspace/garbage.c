@@ -151,10 +151,6 @@ void storages_unload(struct storages *storages) {
     storages_set_engine(storages, NULL, NULL);
     scripts_clear(&storages->scripts);
     libraries_clear(&storages->libraries);
-    /* The next state takes over only the kept replies, and builds its own messages. */
-    while (storages->ledgers.blocks.next != NULL)
-        ledgers_drop_block(&storages->ledgers,
-                           (struct message_block *)storages->ledgers.blocks.next);
     storages->rolling_digest = rolling_digest;
 }
 

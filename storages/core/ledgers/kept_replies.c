@@ -201,17 +201,52 @@ void kept_replies_note_pop(struct ledger *ledger, struct buffer *undo) {
     ring_append(all->next == NULL ? all : all->next, &ledger->kept.ring);
 }
 
+static void take_over_block(struct ledgers *ledgers, struct ledgers *old,
+                            struct message_block *block) {
+    uint32_t number = block->user->number;
+    struct ledger_user *user =
+        ledgers->count == 0 ? NULL : table_get(ledgers->users, bytes_of(&number, sizeof(number)));
+    if (user == NULL) {
+        ledgers_drop_block(old, block);
+        return;
+    }
+    size_t bytes = message_block_memory(block);
+    old->kept_bytes -= bytes;
+    block->user->kept_bytes -= bytes;
+    ledgers->kept_bytes += bytes;
+    user->kept_bytes += bytes;
+    block->user = user;
+    block->last.unit = UINT64_MAX; /* The new state numbers its units anew. */
+    user->block = block;
+    ring_leave(&block->ring);
+    ring_append(&ledgers->blocks, &block->ring);
+}
+
+static void take_over_messages(struct ledgers *ledgers, struct ledgers *old) {
+    CHECK(ledgers->blocks.next == NULL);
+    ledgers->last_block = old->last_block;
+    while (old->blocks.next != NULL)
+        take_over_block(ledgers, old, (struct message_block *)old->blocks.next);
+    for (uint32_t i = 0; i < ledgers->count; i++) {
+        struct ledger *to = table_at(ledgers->by_id, i), *from = ledgers_find(old, to->id);
+        /* Messages have no place among replies that only the new state has. */
+        bool fits = from != NULL && from->messages == to->messages &&
+                    from->user->number == to->user->number &&
+                    (!from->kept.is_lost || to->kept.replies.size == 0);
+        to->kept.last_message = fits ? from->kept.last_message : 0;
+    }
+}
+
 void kept_replies_take_over(struct ledgers *ledgers, struct ledgers *old) {
     ledgers->kept_bytes_max = old->kept_bytes_max;
+    take_over_messages(ledgers, old);
     while (old->kept.next != NULL) {
         struct ledger *from = ledger_at(old->kept.next), *to = ledgers_find(ledgers, from->id);
         if (to != NULL && to->changes == from->changes && !from->kept.is_lost) {
-            /* Without the replies, the new state could not place its messages among them. */
-            uint64_t last_message = to->kept.is_lost ? 0 : to->kept.last_message;
             kept_replies_drop(to);
             to->kept = (struct kept_replies){.replies = from->kept.replies,
                                              .earlier_messages = from->kept.earlier_messages,
-                                             .last_message = last_message,
+                                             .last_message = to->kept.last_message,
                                              .undo = from->kept.undo,
                                              .since_ms = from->kept.since_ms};
             from->kept.replies = from->kept.undo = (struct buffer){0};

@@ -37,5 +37,5 @@ void kept_replies_expire(struct ledgers *ledgers, int64_t now_ms);
 /* The time at which the oldest ones are dropped; INT64_MAX: there are none. */
 int64_t kept_replies_deadline_ms(const struct ledgers *ledgers);
 
-/* For a state that replaces `old`: takes over the replies that it lacks. */
+/* For a state without messages that replaces `old`: takes over the messages and the replies. */
 void kept_replies_take_over(struct ledgers *ledgers, struct ledgers *old);

@@ -25,7 +25,6 @@ struct agents {
         uint64_t partitioned_until_us;
         uint64_t loads;     /* of a snapshot, at a start or later */
         uint64_t loaded_us; /* the last of them */
-        uint64_t rollbacks, rolled_back_us;
     } nodes[NODES_MAX + 1];
     struct buffer delayed; /* of struct event: from partitioned nodes, in order */
 };
@@ -292,33 +291,28 @@ void agents_destroy(struct world *world) {
 void agents_note_node(struct world *world, const struct node *node) {
     if (world->agents == NULL) return;
     const struct replica_statistics *statistics = replica_statistics(node->replica);
-    if (world->agents->nodes[node->id].rollbacks != statistics->rollbacks) {
-        world->agents->nodes[node->id].rollbacks = statistics->rollbacks;
-        world->agents->nodes[node->id].rolled_back_us = world->now_us;
-    }
     uint64_t loads = (node->boots << 32) + statistics->snapshots_installed;
     if (world->agents->nodes[node->id].loads == loads) return;
     world->agents->nodes[node->id].loads = loads;
     world->agents->nodes[node->id].loaded_us = world->now_us;
 }
 
-/* Kept replies and messages are in no snapshot. A rollback preserves only the replies. */
-static bool may_all_lack_replies(const struct world *world, uint64_t sent_us, bool listens) {
+/* Kept replies are in no snapshot. */
+static bool may_all_lack_replies(const struct world *world, uint64_t sent_us) {
     for (uint32_t id = 1; id <= world->node_count; id++) {
         const struct node *node = &world->nodes[id];
         if (node->replica != NULL && !node->is_witness && !members_may_leave(world, id) &&
-            world->agents->nodes[id].loaded_us < sent_us &&
-            (!listens || world->agents->nodes[id].rolled_back_us < sent_us))
+            world->agents->nodes[id].loaded_us < sent_us)
             return false;
     }
     return true;
 }
 
-void agents_check_reply(struct world *world, uint32_t client, bool listens, uint64_t sent_us,
+void agents_check_reply(struct world *world, uint32_t client, uint64_t sent_us,
                         const struct reply_value *value) {
     static const char *const outages[] = {"UNKNOWN", "CLUSTERDOWN", "LOADING", "UNBLOCKED",
                                           "MISCONF"};
-    if (!world->has_single_faults || may_all_lack_replies(world, sent_us, listens)) return;
+    if (!world->has_single_faults || may_all_lack_replies(world, sent_us)) return;
     if (value == NULL) world_violation(world, "the agent closes the connection of c%u", client);
     for (size_t i = 0; value != NULL && i < COUNT_OF(outages); i++)
         if (dialogue_is_error(value, outages[i]))

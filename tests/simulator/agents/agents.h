@@ -27,7 +27,7 @@ bool agents_are_partitioned(const struct connection *connection);
 uint32_t agents_await_request(struct world *world);
 void agents_note_node(struct world *world, const struct node *node); /* after each iteration */
 /* For a client of the agent. `value` NULL: its connection was closed. */
-void agents_check_reply(struct world *world, uint32_t client, bool listens, uint64_t sent_us,
+void agents_check_reply(struct world *world, uint32_t client, uint64_t sent_us,
                         const struct reply_value *value);
 /* Runs until each of the agent's clients that waits has had a reply. False if that takes too long.
  */

@@ -811,3 +811,18 @@ Test(ledgers, count_the_same_messages_after_a_rollback) {
     cr_expect_eq(link.client->session->ledger.messages, 2);
     EXPECT(resume_on(&link, second), SUBSCRIBED("c") " " MESSAGE("c", "1") " " MESSAGE("c", "2"));
 }
+
+Test(ledgers, keep_the_messages_that_a_snapshot_covers_through_a_rollback) {
+    struct link link = open_on(first);
+    EXPECT(round_of(&link, "SUBSCRIBE c"), SUBSCRIBED("c"));
+    EXPECT(ask("PUBLISH c 1"), ":1");
+    replica_box_run(&box, 200 * MS);
+    cr_assert(replica_box_snapshot(&box, second));
+    EXPECT(ask("PUBLISH c 2"), ":1");
+    box_client_send(&box, direct,
+                    "EVAL \"redis.call('INCR', 'n') return ('x'):rep(2e9)\" 0\r\nPUBLISH c 3\r\n");
+    replica_box_run(&box, SECOND);
+    cr_assert_eq(replica_statistics(box.replicas[second])->rollbacks, 1);
+    EXPECT(resume_on(&link, second),
+           SUBSCRIBED("c") " " MESSAGE("c", "1") " " MESSAGE("c", "2") " " MESSAGE("c", "3"));
+}

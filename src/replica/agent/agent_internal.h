@@ -96,7 +96,7 @@ void state_skip_command(struct replica *replica, struct session *session,
 
 /* --- rounds.c --------------------------------------------------------------------------------- */
 /* Whether the error says that another node, or this one later, may run the command. */
-bool is_node_error(struct bytes text);
+bool is_node_error(const struct replica *replica, struct bytes text);
 void round_begin(struct replica *replica, struct session *session);
 /* False while the round's commands have to wait for its ledger. */
 bool round_is_ready(struct replica *replica, struct session *session);

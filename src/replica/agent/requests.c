@@ -77,7 +77,7 @@ static void check_last_reply(struct replica *replica, struct session *session) {
         output_since(session, at > session->framed_until ? at : session->framed_until);
     bool has_failed = bytes_begin_with(reply, BYTES("-"));
     link->request.has_local_reply = false;
-    if (has_failed && is_node_error(bytes_slice(reply, 1, SIZE_MAX)))
+    if (has_failed && is_node_error(replica, bytes_slice(reply, 1, SIZE_MAX)))
         session_leave_node(replica, session);
     if (link->phase != LINK_REPLAY) return;
     if (has_failed && !session->in_multi) session_end(session, SESSION_ENDS_AFTER_OUTPUT);
@@ -293,7 +293,8 @@ size_t agent_answer_while_busy(struct session *session, struct bytes input, stru
     link->request = (struct link_request){.size = (uint32_t)size, .replaced = 1 << AGENT_SETTINGS};
     link->request.consumed =
         (uint32_t)answer(context, session, bytes_slice(input, start, size), out);
-    if (link->request.consumed == 0 || is_node_error(bytes_slice(buffer_bytes(out), 1, SIZE_MAX)))
+    if (link->request.consumed == 0 ||
+        is_node_error(replica, bytes_slice(buffer_bytes(out), 1, SIZE_MAX)))
         return 0;
     link->round = numbers[0];
     round_end(replica, session);

@@ -17,8 +17,11 @@ enum {
     LARGE_REPLY_BYTES = 1 << 14,
 };
 
-bool is_node_error(struct bytes text) {
+bool is_node_error(const struct replica *replica, struct bytes text) {
     static const char *const codes[] = {"CLUSTERDOWN ", "LOADING ", "UNKNOWN "};
+    /* During a restore or a full sync, no node has the data. */
+    const char *incomplete = storages_incomplete_error(replica->storages);
+    if (incomplete != NULL && bytes_begin_with(text, bytes_of_text(incomplete))) return false;
     for (size_t i = 0; i < COUNT_OF(codes); i++)
         if (bytes_begin_with(text, bytes_of_text(codes[i]))) return true;
     return false;
@@ -293,7 +296,7 @@ static struct verdict admit(struct replica *replica, struct session *session,
 
 static bool concerns_node(const struct replica *replica, struct verdict refusal) {
     if (refusal.reason == REASON_UNAVAILABLE && replica_is_full_alone(replica)) return true;
-    return is_node_error(bytes_of_text(refusal.text));
+    return is_node_error(replica, bytes_of_text(refusal.text));
 }
 
 /* The connection stays open for AGENT END. */

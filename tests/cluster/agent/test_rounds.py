@@ -487,6 +487,15 @@ def test_older_feature_level_is_refused(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
+def test_clients_get_the_error_of_a_restore(cluster):
+    link = opened(cluster[0])
+    with Connection(cluster[0]) as admin:
+        restore = admin.ask("RAFT RESTORE BEGIN 100")
+        expect(admin.ask(f"RAFT RESTORE DATA {restore} 0 REDIS0010"), "+OK", "the first piece")
+        expect(link.do("GET n", "INCR n", "SAVE").count(b"-LOADING Hamok is loading a backup"), 3, "the errors")
+
+
+@pytest.mark.cluster(nodes=1)
 def test_cluster_that_follows_a_redis(cluster):
     node = cluster[0]
     with nodes.RedisServer("repl-diskless-sync-delay 0") as redis, Connection(redis) as source:

@@ -20,7 +20,7 @@ const char *applications_obstacle(struct bytes precheck) {
     for (struct bytes line; text_next_numbered(&precheck, "obstacle", &line);) {
         struct bytes kind = text_part(line, "kind");
         if (text_is(kind, "source")) return "follows a Redis";
-        if (text_is(kind, "agent")) return "has clients of hamok agent";
+        if (text_is(kind, "agent")) return "is used by hamok agent";
         if (text_is(kind, "feed")) return "has a change feed";
         if (text_is(kind, "index")) return "has a search index";
     }

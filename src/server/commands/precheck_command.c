@@ -1,6 +1,7 @@
 /* precheck_command.c: RAFT PRECHECK, which reports what stands between this group and a cluster of
  * several shards: its replicated state, and the commands that monitor/precheck.h has counted. */
 #include "base/config/config_text.h"
+#include "src/replica/agent/agent.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/commands/commands.h"
 #include "src/server/config/client_ports.h"
@@ -36,9 +37,10 @@ static struct buffer *begin_obstacle(struct report *report, const char *kind) {
     return &report->lines;
 }
 
+/* An agent whose clients are between two connections has only its probe, which never logs in. */
 static bool has_agent(const struct server *server) {
     for (const struct client *client = server->clients; client != NULL; client = client->next)
-        if (client->session->agent != NULL && client->session->authenticated) return true;
+        if (client->session->agent != NULL || agent_is_probe(client->session)) return true;
     return false;
 }
 

@@ -1,5 +1,6 @@
 """No failure of a worker's node, and no election, loses a job."""
 import os
+import pathlib
 import signal
 import subprocess
 
@@ -7,6 +8,7 @@ import pytest
 
 from harness import build, nodes, shards
 from harness.admin import Admin
+from harness.admin_steps import succeed
 from harness.checks import check, expect
 from harness.connection import Connection
 from harness.memory_limits import pipeline
@@ -170,3 +172,44 @@ def test_redis_replica_that_syncs_during_a_loan():
                 await_jobs(producer, "LRANGE {q} 0 -1")
                 await_jobs(replica.connection, "LRANGE {q} 0 -1")
         check(all(worker.ends() for worker in workers), "no worker got a job")
+
+
+def lend_jobs(members):
+    """Returns the leader, the frozen follower, and its workers."""
+    prolong_loans(members)
+    leader, follower = members.leader(), members.follower()
+    workers = block(follower, "BLPOP {q} 0", len(JOBS))
+    suspend(follower)
+    expect(leader.do("RPUSH", "{q}", *JOBS), len(JOBS), "RPUSH")
+    return leader, follower, workers
+
+
+@pytest.mark.long
+def test_restore_during_a_loan(directory):
+    """The safety backup has the jobs, also for several shards."""
+    with nodes.Cluster(build.SERVER, 3) as members, shards.Shards(build.SERVER, [1, 1], spread=True) as groups:
+        succeed(Admin.of(members), "backup", directory)
+        leader, follower, workers = lend_jobs(members)
+        follower.kill()
+        admin = Admin.of([leader])
+        succeed(admin, "backup", "lent")
+        succeed(admin, "restore", *directory.iterdir(), "--yes")
+        expect(leader.do("EXISTS", "{q}"), 0, "no job returns to the restored data")
+        check(all(worker.ends() for worker in workers), "no worker got a job")
+        for folder in ("lent", "hamok-restore"):
+            succeed(Admin.of(groups[0]), "restore", *pathlib.Path(admin.directory, folder).glob("backup-*"), "--yes")
+            with shards.Client(*groups) as client:
+                expect(client.do("LRANGE", "{q}", 0, -1), JOBS, f"the jobs from the folder {folder}")
+
+
+@pytest.mark.long
+def test_rollback_during_a_loan():
+    with nodes.Cluster(build.SERVER, 3, ["--lua-write-budget", "1000000"]) as members:
+        leader, follower, workers = lend_jobs(members)
+        expect(leader.do("SAVE"), "+OK", "SAVE")
+        stopped = leader.do("EVAL", "redis.call('FLUSHALL') redis.call('RPUSH', '{q}', 'x') while true do end", 0)
+        check(stopped.endswith("it wrote nothing"), stopped)
+        resume(follower)
+        expect(sorted(worker.read()[1] for worker in workers), JOBS, "the workers' jobs")
+        expect(leader.do("EXISTS", "{q}"), 0, "the queue")
+        check(nodes.equal_states(members), "the nodes agree")

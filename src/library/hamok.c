@@ -182,8 +182,8 @@ static int run_program(struct hamok *node, const char *const *given) {
     const char *program[] = {node->path, node->program->command, NULL};
     const char *fixed[] = {node->program->socket_option, node->socket, STDIN_OPTION,
                            node->program->stdin_value, NULL};
-    const char *variables[] = {"HAMOK_LIBRARY=yes", "HAMOK_CREATE_DIR=yes",
-                               "HAMOK_DEFAULTS=port 0\nlogfile /dev/null", NULL};
+    const char *variables[] = {"HAMOK_LIBRARY=yes", "HAMOK_DEFAULTS=port 0\nlogfile /dev/null",
+                               NULL};
     char **arguments = join((const char *const *[]){program, given, fixed}, 3);
     char **environment = join((const char *const *[]){variables, (const char *const *)environ}, 2);
     int failure = arguments == NULL || environment == NULL ? ENOMEM : 0;

@@ -116,7 +116,8 @@ static const char *refused_option(const char *option) {
 
 /* A missing directory may be a volume that is not mounted, so it is created only on request. */
 static bool may_create_directory(const struct config *config) {
-    return CONFIG_IS_ON(config, RAFT_REPLACE_LOST) || getenv("HAMOK_CREATE_DIR") != NULL;
+    return CONFIG_IS_ON(config, RAFT_REPLACE_LOST) || getenv("HAMOK_CREATE_DIR") != NULL ||
+           getenv("HAMOK_LIBRARY") != NULL;
 }
 
 /* The process works in `dir`, so that relative names mean what they mean to Redis. */

@@ -124,7 +124,11 @@ def test_missing_directory():
         check(not path(node, "unmounted").exists(), "nothing is created")
 
 
-@pytest.mark.parametrize("variables, arguments", [(["HAMOK_CREATE_DIR=yes"], []), ([], ["--raft-replace-lost", "yes"])])
+@pytest.mark.parametrize("variables, arguments", [
+    (["HAMOK_CREATE_DIR=yes"], []),
+    (["HAMOK_LIBRARY=yes"], []),  # The installed libhamok may be older than the server, and set only this variable.
+    ([], ["--raft-replace-lost", "yes"]),
+])
 def test_directory_is_created_on_request(variables, arguments):
     (node,) = nodes.Cluster(build.SERVER, 1, arguments).nodes
     node.command[:0] = ["env", *variables]

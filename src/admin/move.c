@@ -131,12 +131,26 @@ const char *move_record_path(const struct move *move, const char *kind) {
     const char *directory = move->target->setup != NULL ? move->target->setup : ".";
     const struct address *source = &move->redis.endpoint.address;
     if (access(directory, R_OK | W_OK | X_OK) != 0) return NULL;
-    return formatted("%s/%s-%s-%u.txt", directory, kind, source->host, source->port);
+    if (strcmp(kind, "copied") != 0)
+        return formatted("%s/%s-%s-%u.txt", directory, kind, source->host, source->port);
+    const struct node *node = move->view.nodes; /* The users outlast a failover of Redis. */
+    while (node->answer == NULL)
+        node++;
+    return formatted("%s/copied-%.*s.txt", directory, SPAN(answer_group(node->answer)));
 }
 
 void move_record(const struct move *move, struct bytes info) {
     const char *record = move_record_path(move, "followed");
     if (record != NULL) file_replace(record, info);
+}
+
+/* After a restart of all nodes, only this setting of `hamok follow` shows an unfinished move. */
+bool move_has_begun(const struct move *move) {
+    for (size_t i = 0; i < move->node_count; i++) {
+        const char *value = remote_setting(&move->nodes[i], "replica-announced");
+        if (value != NULL && strcmp(value, "no") == 0) return true;
+    }
+    return false;
 }
 
 static void note_signal(int number) {

@@ -49,6 +49,8 @@ bool move_replica_address(const struct move *move, struct bytes line, struct add
  * `go-back` leave its INFO, for the list of replicas. "copied" lists the users that were copied. */
 const char *move_record_path(const struct move *move, const char *kind);
 void move_record(const struct move *move, struct bytes info);
+/* Whether `follow` has run, and no cut-over or abort has completed since. */
+bool move_has_begun(const struct move *move);
 /* From now on, SIGINT and the like end the program through exit(), in move_observe(). */
 void move_catch_signals(void);
 /* Makes node->info current, and waits for an election or a promotion that is running. */

@@ -141,30 +141,66 @@ static const char *fingerprint(struct bytes rules) {
     return formatted("%08x", (uint32_t)hash_bytes(rules, 0));
 }
 
+/* `data` is NULL if there is none. */
+static struct bytes read_record(const struct move *move) {
+    const char *path = move_record_path(move, "copied");
+    return path == NULL ? (struct bytes){0} : file_read(path);
+}
+
+void compare_begin_record(const struct move *move) {
+    const char *path = move_record_path(move, "copied");
+    if (path != NULL && read_record(move).data == NULL && !move_has_begun(move))
+        file_replace(path, BYTES(""));
+}
+
+/* A second record would hide its users from a cut-over that finds the first. */
 static void record_copy(const struct move *move, struct bytes line) {
     const char *path = move_record_path(move, "copied");
     if (path == NULL) return;
     struct bytes record = file_read(path), name = acl_take_name(&line);
+    if (record.data == NULL && move_has_begun(move))
+        fail("run this command where hamok follow ran, or create the user with ACL SETUSER",
+             "cannot copy the user %.*s without the list %s", SPAN(name), path);
     file_replace(path, bytes_of_text(formatted("%.*s%.*s %s\n", SPAN(record), SPAN(name),
                                                fingerprint(line))));
+}
+
+static bool is_outdated(const struct users *users, const char *name, struct bytes their_rules) {
+    return acl_compare(bytes_of_text(formatted("user %s %.*s", name, SPAN(their_rules))),
+                       users->ours, bytes_of_text(users->denials)) == ACL_OTHER_RULES;
 }
 
 /* The copied users, each after a space, that Redis has changed or deleted and the cluster has not.
  */
 static const char *find_outdated(const struct move *move, const struct users *users) {
-    const char *path = move_record_path(move, "copied"), *names = "";
-    struct bytes record = path == NULL ? (struct bytes){0} : file_read(path);
+    const char *names = "";
+    struct bytes record = read_record(move);
     for (struct bytes rest = users->ours, line, rules; text_split(&rest, '\n', &line);) {
         struct bytes user = acl_take_name(&line);
         const char *name = formatted("%.*s", SPAN(user));
         struct bytes copied = text_directive(record, name);
         if (copied.size == 0) continue;
         if (acl_find_rules(users->theirs, user, &rules) &&
-            (text_is(copied, fingerprint(rules)) ||
-             acl_compare(bytes_of_text(formatted("user %s %.*s", name, SPAN(rules))), users->ours,
-                         bytes_of_text(users->denials)) != ACL_OTHER_RULES))
+            (text_is(copied, fingerprint(rules)) || !is_outdated(users, name, rules)))
             continue;
         names = formatted("%s %s", names, name);
+    }
+    return names;
+}
+
+/* Without a record, any user may be a copy. These are the enabled ones, each after a space, that
+ * Redis lacks or defines differently. */
+static const char *find_unlisted(const struct move *move, const struct users *users) {
+    const char *names = "";
+    if (read_record(move).data != NULL) return names;
+    for (struct bytes rest = users->ours, line, rules; text_split(&rest, '\n', &line);) {
+        struct bytes user = acl_take_name(&line);
+        const char *name = formatted("%.*s", SPAN(user));
+        if (text_is(user, "default") || text_is(user, move->target->user ?: "default") ||
+            text_skip(&line, "off "))
+            continue;
+        if (!acl_find_rules(users->theirs, user, &rules) || is_outdated(users, name, rules))
+            names = formatted("%s %s", names, name);
     }
     return names;
 }
@@ -184,7 +220,7 @@ static const char *copy_users(struct move *move, struct users *users) {
     return match_users(move, users);
 }
 
-static const char *report_users(const struct move *move, const struct users *users) {
+static const char *report_users(const struct move *move, const struct users *users, bool is_final) {
     static const char *const texts[ACL_MATCHES] = {
         [ACL_OTHER_RULES] = "the cluster has other rules or further passwords for",
         [ACL_REPLICATION] = "only Redis's replicas or Sentinels need",
@@ -196,6 +232,11 @@ static const char *report_users(const struct move *move, const struct users *use
     if (outdated[0] != '\0')
         obstacle = formatted("Redis has changed or deleted these users since they were copied:%s",
                              outdated);
+    const char *unlisted = is_final ? find_unlisted(move, users) : "";
+    if (unlisted[0] != '\0')
+        obstacle = formatted("the list of copied users is only where hamok follow ran, and these "
+                             "users differ from Redis's, so they may be outdated copies:%s",
+                             unlisted);
     for (size_t i = ACL_OTHER_RULES; i < ACL_MATCHES; i++) {
         if (users->names[i][0] == '\0') continue;
         const char *text = formatted("%s these users:%s", texts[i], users->names[i]);
@@ -221,7 +262,7 @@ static const char *compare_users(const struct invocation *invocation, struct mov
     if (denials != NULL && (missing[0] != '\0' || is_given(invocation, "--copy-users")) &&
         should_copy(invocation, "--copy-users", formatted("the users%s", missing)))
         failure = copy_users(move, &users);
-    return failure != NULL ? failure : report_users(move, &users);
+    return failure != NULL ? failure : report_users(move, &users, invocation == NULL);
 }
 
 /* --- Settings --------------------------------------------------------------------------------- */

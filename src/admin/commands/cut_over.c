@@ -296,20 +296,11 @@ static bool find_redis(const struct invocation *invocation) {
     return true;
 }
 
-/* After a restart of all nodes, only this setting of `hamok follow` shows an unfinished move. */
-static bool has_leftovers(void) {
-    for (size_t i = 0; i < move->node_count; i++) {
-        const char *value = remote_setting(&move->nodes[i], "replica-announced");
-        if (value != NULL && strcmp(value, "no") == 0) return true;
-    }
-    return false;
-}
-
 /* Returns whether the cluster knows the address of its present or former Redis. */
 static bool open_move(const struct invocation *invocation) {
     move = move_open(invocation, false);
     bool is_known = find_redis(invocation);
-    if (!is_known && (is_following() || !has_leftovers()))
+    if (!is_known && (is_following() || !move_has_begun(move)))
         fail(formatted("run: %s", HAMOK("follow", "URL")), "the cluster follows no Redis");
     return is_known;
 }

@@ -120,6 +120,7 @@ static int follow(const struct invocation *invocation) {
     bool discards = copy_needs_discard(move->node->info, move->redis.info, &source->address);
     if (discards) confirm_discard(invocation, move);
 
+    compare_begin_record(move);
     for (const struct node *node = move->view.nodes; node < end; node++)
         if (!node->is_witness) move_set_link(move, node);
     rewrite_all(move->target, &move->view, witness, move_link_settings(move));

@@ -5,6 +5,7 @@
 #include "src/admin/back/checks.h"
 #include "src/admin/back/replica.h"
 #include "src/admin/commands.h"
+#include "src/admin/commands/compare.h"
 #include "src/admin/core/back_step.h"
 #include "src/admin/redis_url.h"
 #include "src/admin/rewrite.h"
@@ -301,6 +302,7 @@ static void open_both(const struct invocation *invocation) {
 }
 
 static void set_links(void) {
+    compare_begin_record(move);
     for (const struct node *node = move->view.nodes;
          node < move->view.nodes + move->view.node_count; node++) {
         if (node->is_witness || node->answer == NULL) continue;

@@ -95,6 +95,28 @@ def test_copied_users_that_redis_revokes():
     expect(list(pathlib.Path(admin.directory).glob("*.txt")), [], "the records of the move")
 
 
+def test_cut_over_without_the_list_of_copied_users():
+    node = start_node()
+    redis = start_redis(*(f"user {name} on >1 >2 ~* +@all" for name in ("deleted", "rotated", "same")))
+    admin, elsewhere = Admin.of([node]), Admin.of([node])
+    node.do("ACL", "SETUSER", "own", "on", ">3")
+    run(admin, 0, "Copied the user same", "follow", url(redis), "--copy-users")
+    for change in ("DELUSER deleted", "SETUSER rotated <1"):
+        ask(redis, f"ACL {change}")
+    for _ in range(2):
+        run(elsewhere, 1, "may be outdated copies: deleted own rotated\n", "cut-over")
+        run(elsewhere, 0, "has all data", "follow", url(redis))
+    ask(redis, "ACL SETUSER later on >4")
+    run(elsewhere, 1, "where hamok follow ran", "compare", url(redis), "--copy-users")
+    ask(redis, "ACL DELUSER later")
+    # The list is the cluster's, so it also applies to another master.
+    run(admin, 0, "has all data", "follow", url(redis).replace("127.0.0.1", "localhost"), "--yes")
+    run(admin, 1, "were copied: deleted rotated\n", "cut-over")
+    for change in ("DELUSER deleted", "SETUSER rotated <1", "SETUSER own off"):
+        node.do("ACL", *change.split())
+    run(elsewhere, 0, "password is removed", "cut-over")
+
+
 def test_offers_and_missing_permissions():
     node = start_node()
     redis = start_redis("user worker on >w ~* +@all", "maxmemory-policy volatile-lru",

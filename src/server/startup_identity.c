@@ -2,7 +2,9 @@
 #include "src/server/startup_identity.h"
 #include "src/server/config/secret_files.h"
 
+#include "src/server/acl/auth_cache.h"
 #include "src/server/cluster/cluster.h"
+#include "src/server/control/startup_driver.h"
 #include "src/server/control/witness.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/os/file_access.h"
@@ -72,13 +74,32 @@ static bool speaks_level(const struct server *server, struct buffer *error) {
     return false;
 }
 
+/* Earlier releases ignored requirepass beside an aclfile. Applying it now would lock out the
+ * clients that send no password, so the operator has to choose. */
+static bool check_ignored_password(const struct server *server, struct buffer *error) {
+    const char *file = CONFIG_STRING(&server->config, ACLFILE);
+    const struct log_arguments *users = startup_driver_stored_users(server);
+    for (uint32_t i = 0; i < users->count; i++)
+        if (bytes_equal(user_line_name(users->args[i]), BYTES("default"))) return true;
+    if (file[0] == '\0' || config_is_witness(&server->config) ||
+        !auth_cache_has_ignored_password(server))
+        return true;
+    buffer_append_format(error,
+                         "requirepass has had no effect beside aclfile, so clients need no "
+                         "password: to require it, add 'user default on >PASSWORD ~* &* +@all' to "
+                         "%s. To allow clients without one, remove requirepass",
+                         file);
+    return false;
+}
+
 static bool keeps_secrets(const struct server *server, struct buffer *error) {
     uint32_t level = server->identity.level;
     bool has_peers = identity_known(&server->identity).count > 1 ||
                      CONFIG_IS_ON(&server->config, CLUSTER_ENABLED);
     return level == 0 || level >= LEVEL_OF_SECRET_RULE ||
            last_run_release() >= LEVEL_OF_SECRET_RULE ||
-           secret_files_check_upgrade(&server->config, has_peers, error);
+           (secret_files_check_upgrade(&server->config, has_peers, error) &&
+            check_ignored_password(server, error));
 }
 
 /* A node without data that is told its peers was set up for Hamok, whatever else is left here. */

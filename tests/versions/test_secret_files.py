@@ -1,4 +1,5 @@
 """A rolling upgrade from 0.24, which kept an empty last line in a secret, neither splits nor locks clients out."""
+import pathlib
 import subprocess
 
 import pytest
@@ -80,3 +81,27 @@ def test_single_node_with_saved_users(directory):
             if lines:
                 expect(node.do("ACL", "LOAD"), "+OK", "ACL LOAD")
             expect(node.do("ACL", "LIST"), users, "the users")
+
+
+@pytest.mark.parametrize("remedy", ["a line for default", "no requirepass"])
+def test_ignored_requirepass(directory, remedy):
+    """0.24 ignored it beside an aclfile. The upgrade must neither keep the cluster open nor lock its clients out."""
+    (node,), users = nodes.Cluster(old_releases.server(), 1).nodes, directory / "users.acl"
+    users.write_text("user app on >app ~* +@all\n")
+    node.command += ["--aclfile", str(users), "--requirepass", "Gate7"]
+    node.start()
+    await_fact(lambda: node.ask("SET key 1") == b"+OK\r\n", "it is open")
+    await_fact(lambda: " default " in pathlib.Path(node.directory, "access").read_text(), "it has stored the users")
+    checked = subprocess.run([build.SERVER, *node.command[1:], "--check-config"], capture_output=True, text=True,
+                             check=False)
+    check(checked.returncode == 1 and "requirepass has had no effect" in checked.stderr, checked)
+    check(not restart(node, build.SERVER) and "requirepass has had no effect" in node.log(), node.log())
+    if remedy == "no requirepass":
+        del node.command[-2:]
+        check(restart(node, build.SERVER), node.log())
+        expect(node.ask("GET key"), b"$1\r\n1\r\n", "a client without a password")
+        return
+    users.write_text(users.read_text() + "user default on >Gate7 ~* &* +@all\n")
+    check(restart(node, build.SERVER), node.log())
+    check(node.ask("GET key").startswith(b"-NOAUTH"), "it needs the password")
+    write(node, "Gate7")

@@ -230,6 +230,31 @@ void auth_cache_open(struct server *server, struct startup_directory *directory)
     buffer_clear(&digest);
 }
 
+bool auth_cache_has_ignored_password(const struct server *server) {
+    struct auth_cache *cache = memory_allocate_zeroed(sizeof(*cache));
+    struct buffer text = {0}, digest = {0};
+    digest_of_config(server, &digest);
+    bool is_unchanged = digest.size > 0 && own_files_read(&server->config, "access", &text) &&
+                        read_text(server, cache, buffer_bytes(&text)) &&
+                        is_same(&digest, &cache->of_file);
+    const struct account *account =
+        is_unchanged ? users_find(&cache->users, BYTES("default")) : NULL;
+    const uint32_t open = USER_ON | USER_NEEDS_NO_PASSWORD;
+    struct rights *rights = rights_create(server->registry);
+    struct user user;
+    bool is_open = account != NULL && user_load(&user, rights, buffer_bytes(&account->text));
+    if (is_open) {
+        user_settle_own(&user, buffer_bytes(&digest));
+        is_open = (user.flags & open) == open;
+        user_clear(&user);
+    }
+    rights_destroy(rights);
+    buffer_clear(&text);
+    buffer_clear(&digest);
+    auth_cache_destroy(cache);
+    return is_open;
+}
+
 void auth_cache_begin(struct server *server) {
     struct auth_cache *cache = server->access;
     if (!server->startup->offers_users) return;

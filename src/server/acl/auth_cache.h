@@ -28,6 +28,9 @@ void auth_cache_settle(const struct server *server, struct user *user);
 bool auth_cache_convert(const struct identity *old, const struct identity *new,
                         struct buffer *text) MUST_USE;
 
+/* Whether "default" needed no password in the previous run, although that had the same requirepass.
+ * It only reads the file, and needs only the node's identity. */
+bool auth_cache_has_ignored_password(const struct server *server);
 /* Whether this start found the file, with the users of a time at which the node served. */
 bool auth_cache_has_users(const struct server *server);
 /* The number of changes of the users in that file, or 0 once the log has taken over. */

@@ -1,9 +1,9 @@
-/* provisional_login.h: connections that are admitted without a password on a node that may lag.
+/* provisional_login.h: connections that are admitted on a node that may lag.
  *
- * The driver admits a connection by the users that its node has applied, and may miss a password
- * that another node has already acknowledged. The login therefore stays provisional until a barrier
- * that began with it has passed. Until then, every change of users makes the driver review it
- * (replica_config.review_login), and the client's commands wait. Afterwards it is final, so an
+ * The driver admits a connection by the users that its node has applied, and may miss a new or
+ * revoked password that is already acknowledged. The login therefore stays provisional until a
+ * barrier that began with it has passed. Until then, every change of users makes the driver review
+ * it (replica_config.review_login), and the client's commands wait. Afterwards it is final, so an
  * established connection stays authenticated and pays nothing. */
 #pragma once
 

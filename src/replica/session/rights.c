@@ -180,6 +180,7 @@ static void note_login(struct replica *replica, struct session *session) {
         user_kills_find(storages_users(replica->storages), session->user, KILL_ALL).wall_ms;
     memory_release(session->login.password);
     session->login.password = NULL;
+    session->login.rests_on_password = false;
 }
 
 static bool has_logged_in_before(const struct replica *replica, const struct session *session,
@@ -255,9 +256,10 @@ static bool keeps_topics(struct session *session, const struct user *user) {
     return session->subscriptions == 0 || session_may_hear_all(session, user);
 }
 
-/* The driver has admitted it by users that this node's log has not come to yet. */
+/* The driver has admitted it by users that this node's log has not come to yet, or has outdated. */
 static bool has_logged_in_early(const struct users *users, const struct session *session) {
     return (session->user > users->last_number && session->user != USER_OPERATOR) ||
+           (session->login.rests_on_password && session->login_barrier != 0) ||
            (session->login.password != NULL && session->login.password->changes > users->changes);
 }
 
@@ -277,6 +279,12 @@ void replica_session_log_in(struct replica *replica, struct session *session, ui
 void replica_session_note_password(struct session *session, struct used_password used) {
     session->login.password = memory_resize(session->login.password, sizeof(used));
     *session->login.password = used;
+}
+
+void replica_session_confirm_password(struct replica *replica, struct session *session) {
+    if (replica_barrier_is_passed(replica, session->login.barrier)) return;
+    session->login.rests_on_password = replica->has_early_login = true;
+    replica_session_confirm_login(replica, session);
 }
 
 static void review_sessions(struct replica *replica) {

@@ -881,6 +881,8 @@ void replica_session_log_in(struct replica *replica, struct session *session, ui
 void replica_session_note_password(struct session *session, struct used_password used);
 /* The client was admitted without credentials: see session/provisional_login.h. */
 void replica_session_confirm_login(struct replica *replica, struct session *session);
+/* The same after replica_session_note_password(), unless the node is known to be up to date. */
+void replica_session_confirm_password(struct replica *replica, struct session *session);
 
 /* The first step of RESET. True: the end of the client's subscriptions is now a pending write, and
  * RESET has to wait for it, so that no message follows its reply. */

@@ -107,6 +107,7 @@ struct session_login {
     int64_t last_kill_ms;           /* the last kill of its user that was considered */
     struct used_password *password; /* owned; NULL if it has used none */
     bool is_killed;
+    bool rests_on_password;    /* it is provisional, and is reviewed by that password */
     bool has_inherited_topics; /* a previous user subscribed to a topic that this one is denied */
     uint64_t channels_hash;    /* if so: user_channels_hash() at the login */
 };

@@ -21,7 +21,8 @@ bool logins_lack_users(const struct server *server) {
 bool logins_is_unconfirmed(const struct session *session) {
     const struct server *server = session->server;
     return session->awaits_user ||
-           !replica_barrier_is_passed(server->replica, session->login_barrier);
+           (!session->login.rests_on_password &&
+            !replica_barrier_is_passed(server->replica, session->login_barrier));
 }
 
 const char *logins_unknown_error(const struct server *server) {
@@ -140,6 +141,22 @@ bool logins_is_password_removed(const struct server *server, uint32_t number,
     bool is_removed = used_password_is_removed(used, &user);
     user_clear(&user);
     return is_removed;
+}
+
+bool logins_still_accept(const struct session *session) {
+    const struct server *server = session->server;
+    if (auth_cache_judges(server)) return session->authenticated;
+    const struct bytes digest = bytes_of(session->login.password->digest, PASSWORD_SIZE);
+    if (session->user != USER_DEFAULT) {
+        const struct user *user =
+            storages_user(replica_storages(server->replica), server->registry, session->user);
+        return user != NULL && user_accepts(user, digest);
+    }
+    struct user user;
+    logins_take_default(server, &user);
+    bool accepts = user_accepts(&user, digest);
+    user_clear(&user);
+    return accepts;
 }
 
 bool server_knows(const struct server *server, struct bytes name, uint32_t *number) {

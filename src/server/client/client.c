@@ -1095,7 +1095,9 @@ void client_log_in(struct client *client) {
 void client_review_login(struct session *session) {
     struct client *client = session->owner;
     struct server *server = client->server;
-    session->authenticated = session->authenticated && server_lets_in(server);
+    session->authenticated = session->login.rests_on_password
+                                 ? logins_still_accept(session)
+                                 : session->authenticated && server_lets_in(server);
     client_note_authentication(client);
     if (session->ending != SESSION_STAYS ||
         !is_kept_out_by_protected_mode(server, client->is_local))

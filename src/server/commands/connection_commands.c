@@ -180,7 +180,10 @@ static bool authenticate(struct command_call *call, struct bytes user, struct by
         login.user == USER_DEFAULT && logins_is_unconfirmed(session) && server_lets_in(server);
     replica_session_log_in(server->replica, session, login.user);
     replica_session_note_password(session, logins_note_password(server, login.user, password));
-    if (stays_provisional) replica_session_confirm_login(server->replica, session);
+    if (stays_provisional)
+        replica_session_confirm_login(server->replica, session);
+    else
+        replica_session_confirm_password(server->replica, session);
     if (session->agent != NULL) agent_note_login(session, call->command, user, password);
     client_note_authentication(call_client(call));
     return true;

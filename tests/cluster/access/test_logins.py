@@ -186,6 +186,45 @@ def test_lagging_node(cluster):
                    "it has stored that for its next start")
 
 
+@pytest.mark.parametrize("source", ["access", pytest.param("snapshot", marks=pytest.mark.long)])
+def test_revoked_login_on_lagging_node(cluster, source):
+    """Without a leader, a node goes by the users that it knew last. Such a login ends when the node catches up."""
+    operator, lagging = Connection(cluster[0]), cluster[-1]
+    users = {"admin": "allchannels +@all", "former": "allchannels +@all", "kept": "allchannels +@all"}
+    if source == "snapshot":  # The file has only users with all permissions.
+        users["app"] = "+@string +ping"
+    for name, rules in users.items():
+        expect(operator.ask(f"ACL SETUSER {name} on >old ~* {rules}"), "+OK", name)
+    expect(operator.ask("CONFIG SET requirepass old"), "+OK", "default")
+    access = pathlib.Path(lagging.directory, "access")
+    await_fact(lambda: " default " in access.read_text(), "the node has stored its users")
+    if source == "snapshot":
+        with Connection(lagging) as client:
+            expect([client.ask("AUTH old"), client.ask("SAVE")], ["+OK", "+OK"], "a snapshot")
+    lagging.kill()
+    await_fact(lambda: operator.ask("DEL a") == 0, "the other nodes serve")
+    for change in ("default resetpass >new", "admin resetpass >new", "former off", "kept >new", "app resetpass >new"):
+        expect(operator.ask(f"ACL SETUSER {change}"), "+OK", change)
+    for node in cluster[:-1]:
+        suspend(node)
+    lagging.start()
+    await_fact(lambda: lagging.ask("PING").startswith(b"-NOAUTH"), "the node runs")
+    clients = {name: Connection(lagging) for name in ("default", *users)}
+    for name, client in clients.items():
+        await_fact(lambda: client.ask(f"AUTH {name} old") == "+OK", f"{name} logs in")
+        await_fact(lambda: client.ask("PING") == "+PONG", "local commands work")
+    for name, client in clients.items():
+        client.send("SET", name, "1")
+    for node in cluster[:-1]:
+        node.process.send_signal(signal.SIGCONT)
+    for client in clients.values():
+        client.read()
+    await_fact(lambda: clients["kept"].ask("SET kept 1") == "+OK", "a valid login stays")
+    expect(clients.pop("kept").ask("KEYS *"), ["kept"], "what was written")
+    for name, client in clients.items():
+        expect(client.ask("GET kept"), "-NOAUTH Authentication required.", name)
+
+
 def ask_while_loading(node, lines):
     """Restarts the node. Returns the replies to a restricted user, or None if the load has ended first."""
     node.kill()

@@ -4,11 +4,13 @@
  * to all. Or "witness", if the node has never been a data node.
  *
  * The file admits only users with full permissions, so it omits the others, apart from "default".
- * It still has the number of all changes, because they must wait until the log is that far.
+ * It still has the number of all changes, because they must wait until the log is that far. An
+ * empty file has missed a change, and admits nobody until the node has caught up.
  */
 #include "src/server/acl/auth_cache.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <unistd.h>
 
 #include "base/memory.h"
@@ -34,6 +36,7 @@ struct auth_cache {
     bool is_expected;
     uint64_t first_barrier;                 /* since it serves. 0: not begun */
     uint64_t written_changes;               /* of users */
+    uint64_t stored_changes;                /* likewise, of the last write that has completed */
     bool is_stale, is_writing, is_founding; /* the last as written */
     struct users listed;                    /* those that are written */
     uint64_t listed_epoch;                  /* replica_users_epoch() of that copy, plus 1 */
@@ -176,10 +179,22 @@ static void write_file(struct server *server) {
     disk_submit(server->disk, &request);
 }
 
+/* This needs neither disk space nor a writable directory. */
+static void empty_file(void) {
+    int fd = open("access", O_WRONLY | O_TRUNC | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0) return;
+    (void)fsync(fd);
+    close(fd);
+}
+
 bool auth_cache_completed(struct server *server, const struct disk_completion *completion) {
     if (completion->number != ACCESS_REQUEST) return false;
-    server->access->is_writing = false;
-    if (completion->error != ERROR_NONE) server->access->is_stale = true;
+    struct auth_cache *cache = server->access;
+    bool has_failed = completion->error != ERROR_NONE;
+    cache->is_writing = false;
+    cache->is_stale |= has_failed;
+    if (has_failed && cache->written_changes != cache->stored_changes) empty_file();
+    cache->stored_changes = cache->written_changes;
     return true;
 }
 
@@ -210,7 +225,11 @@ void auth_cache_open(struct server *server, struct startup_directory *directory)
     bool is_known = is_there && !was_witness && read_text(server, cache, buffer_bytes(&text));
     cache->was_read = is_known && !cache->is_founding;
     cache->admits_nobody = was_witness && server->startup->restricts_default;
-    if (is_there && !is_known && !was_witness) {
+    cache->stored_changes = cache->users.changes;
+    if (is_there && text.size == 0) {
+        cache->admits_nobody = true;
+        cache->users.changes = UINT64_MAX;
+    } else if (is_there && !is_known && !was_witness) {
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "%s/access is corrupt or belongs to another cluster: rewriting it",
                  server->directory);

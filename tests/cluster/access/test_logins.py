@@ -225,6 +225,32 @@ def test_revoked_login_on_lagging_node(cluster, source):
         expect(client.ask("GET kept"), "-NOAUTH Authentication required.", name)
 
 
+@pytest.mark.long
+def test_access_file_that_cannot_be_replaced(cluster):
+    """The outdated file must not admit a revoked password at the next start."""
+    operator, node = Connection(cluster[0]), cluster[-1]
+    access, obstacle = pathlib.Path(node.directory, "access"), pathlib.Path(node.directory, "access.new")
+    expect(operator.ask("CONFIG SET requirepass old"), "+OK", "a password")
+    await_fact(lambda: " default " in access.read_text() and obstacle.exists(), "the node has stored it")
+    obstacle.unlink()
+    obstacle.mkdir()
+    expect(operator.ask("CONFIG SET requirepass new"), "+OK", "another password")
+    await_fact(lambda: access.read_text() == "", "the node has emptied the file")
+    node.kill()
+    obstacle.rmdir()
+    for other in cluster[:-1]:
+        suspend(other)
+    node.start()
+    await_fact(lambda: node.ask("PING").startswith(b"-NOAUTH"), "the node runs")
+    with Connection(node) as client:
+        check(client.ask("AUTH old").startswith("-LOADING"), "the node admits nobody")
+        for other in cluster[:-1]:
+            other.process.send_signal(signal.SIGCONT)
+        await_fact(lambda: client.ask("AUTH new") == "+OK", "it has caught up")
+        expect(client.ask("AUTH old"), WRONGPASS, "the revoked password")
+    await_fact(lambda: " default " in access.read_text(), "the file is back")
+
+
 def ask_while_loading(node, lines):
     """Restarts the node. Returns the replies to a restricted user, or None if the load has ended first."""
     node.kill()

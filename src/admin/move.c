@@ -131,9 +131,11 @@ const char *move_record_path(const struct move *move, const char *kind) {
     const char *directory = move->target->setup != NULL ? move->target->setup : ".";
     const struct address *source = &move->redis.endpoint.address;
     if (access(directory, R_OK | W_OK | X_OK) != 0) return NULL;
-    if (strcmp(kind, "copied") != 0)
+    /* Copied users outlast a failover of Redis, but each master of a Redis Cluster has its own. */
+    if (strcmp(kind, "copied") != 0 ||
+        text_is(text_field(move->redis.info, "cluster_enabled"), "1"))
         return formatted("%s/%s-%s-%u.txt", directory, kind, source->host, source->port);
-    const struct node *node = move->view.nodes; /* The users outlast a failover of Redis. */
+    const struct node *node = move->view.nodes;
     while (node->answer == NULL)
         node++;
     return formatted("%s/copied-%.*s.txt", directory, SPAN(answer_group(node->answer)));

@@ -411,6 +411,10 @@ def test_empty_cluster(reference):
             source.do(source.masters[0], "CONFIG", "SET", "timeout", 300, "maxmemory-policy", "allkeys-lru")
             operator.start_until(r"\S+ CONFIG SET cluster-enabled|\S+ REPLICAOF", *follow(source, groups[::-1])).kill()
             operator.succeeds(*follow(source, groups[::-1]), "--copy-users", "--copy-settings")
+            source.do(source.masters[1], "ACL", "SETUSER", "worker", "off")
+            with Operator() as elsewhere:
+                elsewhere.refuses("were copied: worker", "cut-over", "--state", operator.directory / "move-in.json")
+            source.do(source.masters[1], "ACL", "SETUSER", "worker", "on")
             operator.succeeds("cut-over")
             check_moved(source, groups[::-1])
             for group in groups:

@@ -617,6 +617,8 @@ struct replica_snapshot_status replica_snapshot_status(const struct replica *rep
 void replica_snapshot_ask(struct replica *replica);
 /* Takes back one such request whose snapshot has not begun. */
 void replica_snapshot_withdraw(struct replica *replica);
+/* Another one has to replace the present one, but does not interrupt a restore or a full sync. */
+void replica_snapshots_want_after_load(struct replica *replica);
 /* While the data is much smaller than a replay would make it, a snapshot is due. */
 void replica_snapshot_note_shrink(struct replica *replica, bool has_shrunk);
 /* Begins to remove from this node's log and snapshots all values whose deletion is committed, or

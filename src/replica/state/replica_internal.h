@@ -742,8 +742,6 @@ void replica_trim_args(struct replica *replica);
 /* --- own_requests.c --------------------------------------------------------------------------- */
 /* Another one has to take the place of the present one, or of a part of the log. */
 void replica_snapshots_want(struct replica *replica);
-/* The same, but it does not interrupt a restore or a full sync. */
-void replica_snapshots_want_after_load(struct replica *replica);
 /* A request of the replica's own; its completion goes to the part whose slot it is. */
 void replica_own_request(struct replica *replica, uint32_t slot,
                          const struct disk_request *request);

@@ -15,6 +15,7 @@
 #include "src/server/config/stdin_watch.h"
 #include "src/server/control/control.h"
 #include "src/server/persistence/final_dump.h"
+#include "src/server/persistence/saver.h"
 #include "src/server/sentinel/sentinel.h"
 #include "src/server/shards/member_list.h"
 
@@ -306,6 +307,8 @@ static void begin_closing(struct server *server) {
 static void end_serving(struct server *server) {
     struct stop *stop = server->stop;
     stop->is_drained = stop->skips_draining;
+    if (replica_outage(server->replica) != OUTAGE_OWN_DISK) disk_check_files(server->disk);
+    stop->saves |= stop->is_plain && saver_lacks_snapshot(server->saver);
     if (stop->skips_draining && !stop->saves)
         begin_closing(server);
     else

@@ -29,6 +29,7 @@
 #include "base/histogram.h"
 #include "base/memory.h"
 #include "raft/journal/segment.h"
+#include "src/replica/state/snapshot.h"
 #include "src/server/disk/append_file.h"
 #include "src/server/disk/zero_pacer.h"
 #include "src/server/os/durable_file.h"
@@ -96,6 +97,8 @@ struct disk {
     struct disk_keeper keeper; /* zeroed: none */
 
     _Atomic bool watches_files, files_are_deleted;
+    /* How often the snapshot was replaced; and that count + 1 when it was found missing, or 0. */
+    _Atomic uint32_t snapshot_count, missing_snapshot;
     _Atomic uint64_t watched_segment; /* the one in use; 0: none, or this node is removing it */
 
     pthread_mutex_t failure_lock; /* for the next two */
@@ -171,6 +174,17 @@ bool disk_find_deleted_files(struct disk *disk) {
 
 bool disk_files_are_deleted(const struct disk *disk) {
     return atomic_load(&disk->files_are_deleted);
+}
+
+void disk_check_files(struct disk *disk) {
+    uint32_t count = atomic_load(&disk->snapshot_count);
+    bool lacks = atomic_load(&disk->watches_files) && is_missing(disk, SNAPSHOT_NAME);
+    bool is_deleted = disk_find_deleted_files(disk);
+    atomic_store(&disk->missing_snapshot, lacks && !is_deleted ? count + 1 : 0);
+}
+
+bool disk_lacks_snapshot(const struct disk *disk) {
+    return atomic_load(&disk->missing_snapshot) == atomic_load(&disk->snapshot_count) + 1;
 }
 
 void disk_watch_files(struct disk *disk) {
@@ -566,6 +580,7 @@ static enum error rename_file(struct disk *disk, const struct disk_request *requ
         return error;
     }
     atomic_fetch_add(&disk->generation, 1);
+    if (strcmp(request->target, SNAPSHOT_NAME) == 0) atomic_fetch_add(&disk->snapshot_count, 1);
     sync_directory(disk);
     shrink_begin(old);
     return ERROR_NONE;
@@ -720,7 +735,7 @@ static void sleep_on(struct lane *lane, uint32_t submitted) {
     if (syscall(SYS_futex, &lane->submitted, FUTEX_WAIT_PRIVATE, submitted,
                 lane->is_reader ? &period : NULL, NULL, 0) != 0 &&
         errno == ETIMEDOUT)
-        (void)disk_find_deleted_files(lane->disk);
+        disk_check_files(lane->disk);
 }
 
 static void wake(_Atomic uint32_t *word) {

@@ -56,6 +56,7 @@ struct saver {
     uint64_t flushes;     /* flushes_seen then */
     uint64_t flushes_seen, flushes_at_save;
     uint64_t made_told, failed_told;
+    bool lacks_snapshot; /* its replacement has been requested */
     struct shrink_watch shrink_watch;
 
     struct backup_files *backup_files;
@@ -605,6 +606,22 @@ static void retry_failed_snapshot(struct saver *saver) {
     replica_snapshot_ask(saver->server->replica);
 }
 
+bool saver_lacks_snapshot(const struct saver *saver) {
+    return disk_lacks_snapshot(saver->server->disk) &&
+           replica_snapshot_status(saver->server->replica).size > 0;
+}
+
+/* The log lacks what the snapshot covers, so neither a restart nor a rollback would succeed. */
+static void replace_deleted_snapshot(struct saver *saver) {
+    struct server *server = saver->server;
+    bool lacked = saver->lacks_snapshot;
+    saver->lacks_snapshot = saver_lacks_snapshot(saver);
+    if (lacked || !saver->lacks_snapshot) return;
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             SNAPSHOT_NAME " was deleted or moved, but a restart needs it: writing a new one");
+    replica_snapshots_want_after_load(server->replica);
+}
+
 void saver_inherit_points(struct saver *saver) {
     struct server *server = saver->server;
     if (CONFIG_IS_GIVEN(&server->config, SAVE) || !last_run_inherits_dump(server)) return;
@@ -632,6 +649,7 @@ static void warn_if_partial(const struct server *server) {
 void saver_cron(struct saver *saver, uint64_t flushes) {
     const struct server *server = saver->server;
     saver->flushes_seen = flushes;
+    replace_deleted_snapshot(saver);
     if (saver_is_busy(saver) || !replica_snapshot_may_begin(server->replica)) return;
     retry_failed_snapshot(saver);
     if (lacks_data(saver)) return;

@@ -157,6 +157,47 @@ def test_a_member_neither_acknowledges_nor_votes():
         expect(os.listdir(emptied.directory), [], "the files")
 
 
+def compact(node):
+    """After that, the node cannot start without its snapshot."""
+    expect(node.do("SET", "a", "1"), "+OK", "SET")
+    node.do("BGREWRITEAOF")
+    await_fact(lambda: not pathlib.Path(node.directory, "log-0000000001").exists(), "the log is compacted")
+    await_fact(lambda: Connection(node).info("aof_rewrite_in_progress") == "0", "the rewrite ends")
+
+
+@pytest.mark.parametrize("count, witnesses", [(1, 0), pytest.param(3, 1, marks=pytest.mark.long)])
+def test_deleted_snapshot_is_replaced(count, witnesses):
+    """`rm *.rdb` is harmless under a running Redis."""
+    with nodes.Cluster(build.SERVER, count, witnesses=witnesses) as members:
+        compact(members[0])
+        snapshots = [pathlib.Path(node.directory, "snapshot.rdb") for node in members]
+        for node, path in zip(members, snapshots):
+            node.do("RAFT", "SNAPSHOT")
+            check("was deleted" not in node.log(), "no false alarm")
+        for path in snapshots:
+            path.unlink()
+        await_fact(lambda: all(path.exists() for path in snapshots), "the nodes have new snapshots")
+        # A data node may first write one for the witness, and then has nothing to report.
+        expect(members[-1].log().count("snapshot.rdb was deleted"), 1, "warnings")
+        for node in members:
+            node.kill()
+        for node in members:
+            node.start()
+        nodes.wait_until_served(members)
+        expect(members[0].do("GET", "a"), "1", "the value after the restart")
+
+
+def test_shutdown_replaces_a_deleted_snapshot():
+    with nodes.Cluster(build.SERVER, 1) as (node,):
+        compact(node)
+        expect(node.do("SAVE"), "+OK", "a current dump does not replace it")
+        pathlib.Path(node.directory, "snapshot.rdb").unlink()
+        expect(stop(node), 0, "the exit status")
+        node.start()
+        nodes.wait_until_served([node])
+        expect(node.do("GET", "a"), "1", "the value after the restart")
+
+
 def test_ordinary_changes_of_the_directory_are_no_deletion():
     with nodes.Cluster(build.SERVER, 1, ["--raft-log-retain", "0"]) as (node,):
         expect(node.do("SAVE"), "+OK", "SAVE")

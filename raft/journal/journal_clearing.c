@@ -84,6 +84,12 @@ static uint32_t last_start(const struct journal *journal, uint64_t index) {
     return start;
 }
 
+uint64_t journal_needed_segment(const struct journal *journal, uint64_t index) {
+    if (journal->state != JOURNAL_READY) return 0;
+    const struct journal_segment *segment = &journal->segments[last_start(journal, index)];
+    return segment->exists && !segment->is_void ? segment->sequence : 0;
+}
+
 bool journal_can_compact(const struct journal *journal, uint64_t index) {
     return journal->state == JOURNAL_READY && last_start(journal, index) != journal->first;
 }

@@ -308,7 +308,7 @@ static void end_serving(struct server *server) {
     struct stop *stop = server->stop;
     stop->is_drained = stop->skips_draining;
     if (replica_outage(server->replica) != OUTAGE_OWN_DISK) disk_check_files(server->disk);
-    stop->saves |= stop->is_plain && saver_lacks_snapshot(server->saver);
+    stop->saves |= stop->is_plain && saver_lacks_file(server->saver);
     if (stop->skips_draining && !stop->saves)
         begin_closing(server);
     else

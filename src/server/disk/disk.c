@@ -99,6 +99,7 @@ struct disk {
     _Atomic bool watches_files, files_are_deleted;
     /* How often the snapshot was replaced; and that count + 1 when it was found missing, or 0. */
     _Atomic uint32_t snapshot_count, missing_snapshot;
+    _Atomic uint64_t needed_segment, missing_segment; /* 0: none */
     _Atomic uint64_t watched_segment; /* the one in use; 0: none, or this node is removing it */
 
     pthread_mutex_t failure_lock; /* for the next two */
@@ -179,8 +180,18 @@ bool disk_files_are_deleted(const struct disk *disk) {
 void disk_check_files(struct disk *disk) {
     uint32_t count = atomic_load(&disk->snapshot_count);
     bool lacks = atomic_load(&disk->watches_files) && is_missing(disk, SNAPSHOT_NAME);
+    uint64_t sequence = atomic_load(&disk->needed_segment);
+    char name[DISK_NAME_SIZE];
+    segment_name(name, sequence);
+    bool lacks_segment = sequence != 0 && is_missing(disk, name);
     bool is_deleted = disk_find_deleted_files(disk);
     atomic_store(&disk->missing_snapshot, lacks && !is_deleted ? count + 1 : 0);
+    atomic_store(&disk->missing_segment, lacks_segment && !is_deleted ? sequence : 0);
+}
+
+bool disk_lacks_segment(struct disk *disk, uint64_t sequence) {
+    atomic_store(&disk->needed_segment, sequence);
+    return sequence != 0 && atomic_load(&disk->missing_segment) == sequence;
 }
 
 bool disk_lacks_snapshot(const struct disk *disk) {

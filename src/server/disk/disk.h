@@ -81,10 +81,12 @@ void disk_watch_files(struct disk *disk);
 bool disk_files_are_deleted(const struct disk *disk);
 /* Makes that check on the calling thread, which it may block. */
 bool disk_find_deleted_files(struct disk *disk);
-/* The same, and it looks for the snapshot's file, as the periodic check does. */
+/* The same, and it looks for the next two files, as the periodic check does. */
 void disk_check_files(struct disk *disk);
-/* Whether only that file was missing then, and has not been written since. */
+/* Whether the snapshot was missing then, and has not been written since. */
 bool disk_lacks_snapshot(const struct disk *disk);
+/* Whether this older log file was missing then. It is the one that is checked from now on. */
+bool disk_lacks_segment(struct disk *disk, uint64_t sequence);
 
 /* Whether a CREATE may take seconds so that appends hardly notice it. Initially it may not. The
  * change also affects a CREATE that is running. */

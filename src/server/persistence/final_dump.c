@@ -29,7 +29,7 @@ static bool has_own_dump(const struct server *server) {
 static bool is_current(const struct server *server) {
     const struct saver_figures *figures = saver_figures(server->saver);
     return figures->saves_finished > 0 && figures->last_save_error == ERROR_NONE &&
-           has_own_dump(server) && !saver_lacks_snapshot(server->saver) &&
+           has_own_dump(server) && !saver_lacks_file(server->saver) &&
            figures->saved_digest == storages_rolling_digest(replica_storages(server->replica));
 }
 

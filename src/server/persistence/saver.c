@@ -56,7 +56,7 @@ struct saver {
     uint64_t flushes;     /* flushes_seen then */
     uint64_t flushes_seen, flushes_at_save;
     uint64_t made_told, failed_told;
-    bool lacks_snapshot; /* its replacement has been requested */
+    bool lacks_file; /* a snapshot in its place has been requested */
     struct shrink_watch shrink_watch;
 
     struct backup_files *backup_files;
@@ -606,20 +606,32 @@ static void retry_failed_snapshot(struct saver *saver) {
     replica_snapshot_ask(saver->server->replica);
 }
 
-bool saver_lacks_snapshot(const struct saver *saver) {
-    return disk_lacks_snapshot(saver->server->disk) &&
-           replica_snapshot_status(saver->server->replica).size > 0;
+static bool lacks_segment(struct server *server) {
+    if (replica_state(server->replica) != REPLICA_RUNNING || config_is_memory_only(&server->config))
+        return false;
+    uint64_t index = replica_snapshot_status(server->replica).position.index;
+    return disk_lacks_segment(server->disk,
+                              journal_needed_segment(replica_journal(server->replica), index));
 }
 
-/* The log lacks what the snapshot covers, so neither a restart nor a rollback would succeed. */
-static void replace_deleted_snapshot(struct saver *saver) {
+bool saver_lacks_file(const struct saver *saver) {
     struct server *server = saver->server;
-    bool lacked = saver->lacks_snapshot;
-    saver->lacks_snapshot = saver_lacks_snapshot(saver);
-    if (lacked || !saver->lacks_snapshot) return;
+    return lacks_segment(server) ||
+           (disk_lacks_snapshot(server->disk) && replica_snapshot_status(server->replica).size > 0);
+}
+
+/* Until there is a new snapshot, neither a restart nor a rollback would succeed. */
+static void replace_deleted_file(struct saver *saver) {
+    struct server *server = saver->server;
+    bool lacked = saver->lacks_file;
+    saver->lacks_file = saver_lacks_file(saver);
+    if (lacked || !saver->lacks_file) return;
     log_line(&server->log, LOG_LEVEL_WARNING,
-             SNAPSHOT_NAME " was deleted or moved, but a restart needs it: writing a new one");
+             SNAPSHOT_NAME
+             " or a log file was deleted or moved, but a restart needs it: writing a new snapshot");
     replica_snapshots_want_after_load(server->replica);
+    /* The remaining log files may have gaps, or begin within an entry. This replaces them all. */
+    if (lacks_segment(server)) replica_erase(server->replica);
 }
 
 void saver_inherit_points(struct saver *saver) {
@@ -649,7 +661,7 @@ static void warn_if_partial(const struct server *server) {
 void saver_cron(struct saver *saver, uint64_t flushes) {
     const struct server *server = saver->server;
     saver->flushes_seen = flushes;
-    replace_deleted_snapshot(saver);
+    replace_deleted_file(saver);
     if (saver_is_busy(saver) || !replica_snapshot_may_begin(server->replica)) return;
     retry_failed_snapshot(saver);
     if (lacks_data(saver)) return;

@@ -23,8 +23,8 @@ void saver_tend(struct saver *saver, enum error obstacle);
 struct backup_files *saver_backup_files(const struct saver *saver);
 /* Once a cron call: the save directive's points. */
 void saver_cron(struct saver *saver, uint64_t flushes /* calls of FLUSHALL so far */);
-/* Whether snapshot.rdb alone was deleted under this node. */
-bool saver_lacks_snapshot(const struct saver *saver);
+/* Whether the snapshot, or the oldest log file that a restart needs, was found deleted. */
+bool saver_lacks_file(const struct saver *saver);
 /* A snapshot or a save is wanted or under way. */
 bool saver_is_busy(const struct saver *saver);
 

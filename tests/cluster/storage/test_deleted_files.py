@@ -16,6 +16,7 @@ pytestmark = pytest.mark.http
 
 NOTICE = "were deleted or moved while this node was running"
 REFUSAL = "CLUSTERDOWN this node's data files were deleted: not executed"
+REPLACEMENT = "was deleted or moved, but a restart needs it"
 LAST_SPARE = "log-0000000004"
 SOON = ["--raft-unsealed-timeout", "200"]
 UNSYNCED = ["--raft-fsync", "no"]
@@ -173,12 +174,12 @@ def test_deleted_snapshot_is_replaced(count, witnesses):
         snapshots = [pathlib.Path(node.directory, "snapshot.rdb") for node in members]
         for node, path in zip(members, snapshots):
             node.do("RAFT", "SNAPSHOT")
-            check("was deleted" not in node.log(), "no false alarm")
+            check(REPLACEMENT not in node.log(), "no false alarm")
         for path in snapshots:
             path.unlink()
         await_fact(lambda: all(path.exists() for path in snapshots), "the nodes have new snapshots")
         # A data node may first write one for the witness, and then has nothing to report.
-        expect(members[-1].log().count("snapshot.rdb was deleted"), 1, "warnings")
+        expect(members[-1].log().count(REPLACEMENT), 1, "warnings")
         for node in members:
             node.kill()
         for node in members:
@@ -198,6 +199,24 @@ def test_shutdown_replaces_a_deleted_snapshot():
         expect(node.do("GET", "a"), "1", "the value after the restart")
 
 
+@pytest.mark.parametrize("stops", [True, pytest.param(False, marks=pytest.mark.long)], ids=["shutdown", "kill"])
+def test_snapshot_replaces_deleted_older_log_files(stops):
+    with nodes.Cluster(build.SERVER, 1) as (node,):
+        expect(node.do("SET", "a", "1"), "+OK", "SET")
+        for _ in range(4):
+            node.do("SET", "filler", "x" * 3_000_000)
+        delete(node, "log-0000000001" if stops else "log-000000000[13]")
+        if stops:
+            expect(stop(node), 0, "the exit status")
+        else:
+            await_fact(lambda: "saving terminated with success" in node.log(), "the node has a snapshot")
+            await_fact(lambda: Connection(node).info("aof_rewrite_in_progress") == "0", "the log is replaced")
+            node.kill()
+        node.start()
+        nodes.wait_until_served([node])
+        expect(node.do("GET", "a"), "1", "the value after the restart")
+
+
 def test_ordinary_changes_of_the_directory_are_no_deletion():
     with nodes.Cluster(build.SERVER, 1, ["--raft-log-retain", "0"]) as (node,):
         expect(node.do("SAVE"), "+OK", "SAVE")
@@ -208,4 +227,5 @@ def test_ordinary_changes_of_the_directory_are_no_deletion():
             expect(node.do("SET", "a", "x" * (4 << 20)), "+OK", "SET")
             check(node.do("RAFT", "SNAPSHOT") > 0, "a snapshot, after which log files are removed or reused")
         os.rename(moved, node.directory)
+        check(REPLACEMENT not in node.log(), "no file is reported as missing")
         expect(stop(node), 0, "the exit status")

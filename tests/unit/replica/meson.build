@@ -4,7 +4,7 @@ executable('tests', [
     'test_deferral.c', 'test_delays.c', 'test_deliveries.c', 'test_disk_budget.c', 'test_disk_space.c',
     'test_driver_calls.c', 'test_event_channels.c', 'test_gather.c', 'test_halt.c', 'test_large_entries.c', 'test_level.c',
     'test_malformed.c', 'test_member_memory.c', 'test_memory_control.c', 'test_memory_gate.c', 'test_operations.c',
-    'test_ledgers.c', 'test_loans.c', 'test_memory_only.c',
+    'test_ledgers.c', 'test_links.c', 'test_loans.c', 'test_memory_only.c',
     'test_once.c', 'test_origins.c', 'test_packets.c',
     'test_pacing.c', 'test_pause.c', 'test_pre_vote.c', 'test_prefetch.c', 'test_proposer.c',
     'test_provisional_login.c', 'test_psync.c',

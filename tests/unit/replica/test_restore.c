@@ -230,6 +230,55 @@ Test(restore, refuses_bad_arguments_and_continues) {
     expect_start(send_piece(0, file.size - 1), "+OK", "the right piece");
 }
 
+/* Replaces the "#" of each step by the restore's ID. */
+static void expect_steps(const char *const steps[][2], size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        char command[80];
+        int size = (int)strcspn(steps[i][0], "#");
+        (void)snprintf(command, sizeof(command), "RAFT RESTORE %.*s%llu%s", size, steps[i][0],
+                       (unsigned long long)id, steps[i][0] + size + 1);
+        EXPECT(admin, command, steps[i][1]);
+    }
+}
+
+Test(restore, the_steps_of_a_barrier_need_pause) {
+    static const char *const steps[][2] = {
+        {"STATE #", "-ERR this step needs"},
+        {"HOLD #", "-ERR this step needs"},
+        {"DELETE # 1 1", "-ERR this step needs"},
+        {"RESUME #", "-ERR this step needs"},
+    };
+    begin_restore();
+    expect_steps(steps, COUNT_OF(steps));
+    EXPECT(user, "MGET a b", OLD_DATA);
+}
+
+Test(restore, the_steps_of_a_barrier_need_their_order) {
+    static const char *const before_deletion[][2] = {
+        {"DATA # 0 x", "-ERR send DELETE before DATA"},
+        {"DELETE # 1 1", "-ERR send DELETE once, after HOLD"},
+        {"HOLD #", "+OK"},
+        {"DELETE # 0 1", "-ERR the size must be"},
+        {"DELETE # 1 0", "-ERR the file's number must be"},
+        {"DELETE #0 1 1", "-ERR this connection runs no restore"},
+        {"OTHER #", "-ERR syntax error"},
+    };
+    static const char *const from_deletion[][2] = {
+        {"DELETE # 100 1", "+OK"},
+        {"DELETE # 100 1", "-ERR send DELETE once, after HOLD"},
+        {"RESUME #", "-ERR the file is not loaded yet"},
+    };
+    id = strtoull(ask(admin, "RAFT RESTORE PAUSE") + 1, NULL, 10);
+    expect_steps(before_deletion, COUNT_OF(before_deletion));
+    EXPECT(user, "RAFT RESTORE CANCEL", "-ERR other shards may have deleted their data");
+    expect_state(RESTORE_HELD, RESTORE_RUNNING, "");
+    expect_steps(from_deletion, COUNT_OF(from_deletion));
+    EXPECT(user, "GET a", "-LOADING");
+
+    send_line(user, "RAFT RESTORE CANCEL FORCE");
+    expect_steps(&(const char *const[2]){"RESUME #", HAS_ENDED "discarded)"}, 1);
+}
+
 Test(restore, refuses_a_piece_above_the_limit) {
     use_large_file(16 << 20);
     begin_restore();

@@ -118,7 +118,10 @@ Test(rounds, a_refused_read_stops_the_deletions_of_its_pipeline) {
         {"GET big\r\nDEL big\r\n", READ_REFUSED DELETION_REFUSED},
         {"SET a 1\r\nGET big\r\nSET a 1\r\nDEL big\r\n",
          "+OK\r\n" READ_REFUSED "+OK\r\n" DELETION_REFUSED},
-        {"MGET a big\r\nDEL big\r\n", READ_REFUSED DELETION_REFUSED}, /* This read is logged. */
+        {"GET big\r\nSET a 1\r\nEXISTS a\r\nSET a 1\r\nDEL big\r\n",
+         READ_REFUSED "+OK\r\n:1\r\n+OK\r\n" DELETION_REFUSED},
+        /* This read is logged, because the write behind it is not inline. */
+        {"MGET a big\r\n*2\r\n$3\r\nDEL\r\n$3\r\nbig\r\n", READ_REFUSED DELETION_REFUSED},
         {"GET a\r\nDEL a\r\n", "$1\r\n1\r\n:1\r\n"},
         {"GET big\r\n", READ_REFUSED},
         {"DEL big\r\n", ":1\r\n"}, /* The client has seen the error. */
@@ -165,6 +168,20 @@ Test(rounds, a_node_with_the_only_full_disk_is_left) {
     cr_expect_str_eq(run(open_link(leader), "INCR n\r\n"), ":1\r\n");
 }
 
+static struct verdict refuse_writes(struct session *session, const struct command *command) {
+    (void)session;
+    return command->place == COMMAND_LOG ? verdict_refuse(REASON_UNAVAILABLE, "MISCONF full")
+                                         : verdict_run();
+}
+
+Test(rounds, the_refusal_of_a_driver_is_not_forwarded_if_only_its_disk_is_full) {
+    struct box_client *link = open_ledger(follower);
+    set_full(follower);
+    fill_until_refused(follower);
+    box.replicas[follower]->config.admit = refuse_writes;
+    cr_expect_str_eq(run(link, "INCR n\r\n"), "left");
+}
+
 Test(rounds, clients_read_and_get_the_error_if_all_disks_are_full) {
     struct box_client *holder = open_ledger(follower);
     for (uint32_t node = 1; node <= 3; node++)
@@ -177,6 +194,21 @@ Test(rounds, clients_read_and_get_the_error_if_all_disks_are_full) {
         const char *text = run(both[i], "GET n\r\nINCR n\r\n");
         cr_expect(bytes_begin_with(bytes_of_text(text), BYTES("$-1\r\n-MISCONF ")), "%s", text);
     }
+}
+
+Test(rounds, a_node_that_cannot_log_a_resume_is_left) {
+    char resume[64];
+    (void)snprintf(resume, sizeof(resume), "AGENT RESUME 0 %llu 1 0\r\n",
+                   (unsigned long long)open_ledger(follower)->session->ledger.id);
+    for (uint32_t node = 1; node <= 3; node++)
+        set_full(node);
+    fill_until_refused(follower);
+    replica_box_run(&box, 2000 * MS);
+    struct box_client *link = links[link_count++] = replica_box_client(&box, follower);
+    box_client_send(&box, link, resume);
+    replica_box_run(&box, 100 * MS);
+    cr_assert_not(has_ended(link));
+    cr_expect_str_eq(run(link, "INCR n\r\n"), "left");
 }
 
 Test(rounds, a_node_with_a_stalled_disk_is_left) {

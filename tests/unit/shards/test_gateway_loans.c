@@ -114,6 +114,22 @@ Test(gateway_loans, of_large_pops_are_declined_without_memory) {
     }
 }
 
+Test(gateway_loans, that_are_withheld_leave_later_results_intact) {
+    struct client *other = connect_to(A, true);
+    EXPECT(ask(client, "INCR {b}n\r\n"), ":1");
+    block(client, "BLPOP b 0\r\n");
+    block(other, "BLPOP {b}2 0\r\n");
+    report_free(MB);
+    shard_box_run(&box, 200 * MS);
+    box.unreachable[B] = 1u << A;
+    push_large();
+    EXPECT(call(B, "RPUSH", "{b}2", "x"), ":1");
+    heal();
+    EXPECT(next(client), "-" GATEWAY_NO_ROOM);
+    EXPECT(next(other), "*2 $4 {b}2 $1 x");
+    EXPECT(ask(client, "LLEN b\r\n"), ":1");
+}
+
 Test(gateway_loans, of_large_pops_return_when_the_origin_is_closed) {
     push_large();
     EXPECT(ask(client, "INCR {b}n\r\n"), ":1");

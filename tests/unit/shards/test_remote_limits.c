@@ -87,6 +87,47 @@ Test(memory, an_element_is_put_back_at_maxmemory) {
     EXPECT(SHARD_BOX_CALL(&box, B, BYTES("LLEN"), BYTES("b")), ":1");
 }
 
+Test(memory, an_owed_command_is_never_returned) {
+    limit_process(MB);
+    reach_maxmemory();
+    put_large((struct command_record){.client = 1}, "SET b", 5 * MB);
+    put_large((struct command_record){.flags = RECORD_OWED}, "LPUSH b", 5 * MB);
+    (void)exchange(REMOTE_BATCH);
+    shard_box_run(&box, 500 * MS);
+    EXPECT(results(), "no-memory :1");
+    EXPECT(SHARD_BOX_CALL(&box, B, BYTES("LLEN"), BYTES("b")), ":1");
+}
+
+Test(withholding, removes_only_lent_elements) {
+    const struct bytes note = BYTES("12345678-undo"), head = BYTES("12345678-");
+    const struct {
+        enum result_kind kind, kind_left;
+        struct bytes body, body_left;
+    } cases[] = {
+        {RESULT_REPLY, RESULT_REPLY, BYTES("+a"), BYTES("+a")},
+        {RESULT_LETTER, RESULT_LETTER, BYTES("malformed"), BYTES("malformed")},
+        {RESULT_LOAN, RESULT_LOAN, note, head},
+        {RESULT_NOTICE, RESULT_NOTICE, BYTES("notice"), BYTES("notice")},
+        {RESULT_REPLY, RESULT_TOO_LARGE, BYTES("+b"), BYTES("")},
+        {RESULT_LOAN, RESULT_LOAN, note, head},
+        {RESULT_TOO_LARGE, RESULT_TOO_LARGE, BYTES(""), BYTES("")},
+        {RESULT_REPLY, RESULT_REPLY, BYTES("+c"), BYTES("+c")},
+    };
+    struct buffer block = {0}, expected = {0};
+    size_t mark = result_begin(&block, RESULT_LETTER);
+    letter_put(&(struct letter){.kind = LETTER_MESSAGE, .channel = note, .text = note}, &block);
+    result_end(&block, mark);
+    buffer_append_bytes(&expected, buffer_bytes(&block));
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        result_put(&block, cases[i].kind, cases[i].body);
+        result_put(&expected, cases[i].kind_left, cases[i].body_left);
+    }
+    block.size = withhold_loans(block.data, block.size);
+    cr_expect(bytes_equal(buffer_bytes(&block), buffer_bytes(&expected)));
+    buffer_clear(&block);
+    buffer_clear(&expected);
+}
+
 static const char *retry_small_and_large_write(void) {
     peer.request.flags = REQUEST_RETRIES;
     put(1, "SET b 1");
@@ -127,6 +168,10 @@ Test(waiting_requests, are_dropped_while_too_many_wait, .fini = end_peer) {
     struct remote_request known = peer.request;
     peer.request = (struct remote_request){.nonce = NONCE + 1, .flags = REQUEST_WANTS_ORIGIN};
     cr_assert_eq(deliver(REMOTE_HELLO), ERROR_NONE);
+    peer.request = known;
+    peer.request.origin += 1000;
+    cr_assert_eq(deliver(REMOTE_HELLO), ERROR_NONE);
+    cr_expect_null(target()->remote->doubts);
     peer.request = known;
     EXPECT(exchange(REMOTE_HELLO), ":0");
     cr_expect_eq(replica_gateway_figures(target()).remote_origins, 1);

@@ -129,6 +129,25 @@ Test(requests, a_read_of_a_module_that_is_off_is_refused) {
                                    "it with CONFIG SET enabled-modules");
 }
 
+Test(requests, the_end_of_a_loan_needs_its_feature_level) {
+    replica_box_lower_level(&box.groups[B], LEVEL_OF_LOANS - 1);
+    put_record((struct command_record){.id = RECORD_DECLINE, .flags = 2, .user = RECORD_OF_NOBODY},
+               NULL);
+    EXPECT(exchange(REMOTE_BATCH), "unsupported");
+}
+
+Test(requests, a_script_is_sought_inside_once) {
+    put(1, "ONCE t EVALSHA_RO ffffffffffffffffffffffffffffffffffffffff 1 b");
+    EXPECT(exchange(REMOTE_BATCH), "no-script");
+    put(1, "ONCE t EVALSHA ffffffffffffffffffffffffffffffffffffffff 1 b");
+    EXPECT(exchange(REMOTE_BATCH), "no-script");
+}
+
+Test(requests, an_agent_is_refused_in_cluster_mode) {
+    const char *reply = ask(connect_to(A, false), "AGENT PING\r\n");
+    cr_expect(strstr(reply, "-NOAGENT this cluster is in cluster mode") == reply, "got: %s", reply);
+}
+
 /* --- slots ------------------------------------------------------------------------------------ */
 
 Test(requests, a_flush_is_returned_while_the_first_slot_is_frozen) {
@@ -151,6 +170,13 @@ Test(requests, a_vacant_slot_has_no_owner) {
     open_origin(A);
     put(1, "GET b");
     EXPECT(exchange(REMOTE_READS), "no-owner");
+    put(1, "RESTORE b 0 x VACANT");
+    EXPECT(exchange(REMOTE_BATCH), "-ERR DUMP payload version or checksum are wrong");
+    put(1, "RESTORE c 0 x VACANT");
+    EXPECT(exchange(REMOTE_BATCH), "not-owned 7365-7365 known");
+    replica_box_lower_level(&box.groups[A], LEVEL_FLOOR);
+    put(1, "RESTORE b 0 x VACANT");
+    EXPECT(exchange(REMOTE_BATCH), "no-owner");
 }
 
 Test(requests, a_removed_shard_knows_no_owner_of_its_former_slot) {
@@ -354,6 +380,22 @@ Test(origins, only_a_confirmed_leader_declares_an_origin_lost) {
     memset(group->cut, 0, sizeof(group->cut));
     AWAIT(peer.answers == answers + 2);
     cr_expect(peer.status.flags & STATUS_LOST);
+}
+
+Test(origins, a_former_leader_declares_none_lost) {
+    begin(3);
+    open_origin(B);
+    struct replica *former = target();
+    uint32_t leader = shard_box_leader(&box, B), answers = peer.answers;
+    for (uint32_t node = 1; node <= 3; node++)
+        box.groups[B].cut[node] = node != leader;
+    peer.request.origin += 1000;
+    EXPECT(exchange(REMOTE_HELLO), "");
+    cr_assert_not_null(former->remote->doubts);
+    AWAIT(!former->leading);
+    EXPECT(results(), "");
+    cr_expect(peer.answers == answers && former->remote->doubts == NULL);
+    memset(box.groups[B].cut, 0, sizeof(box.groups[B].cut));
 }
 
 Test(requests, a_batch_is_not_logged_behind_the_entry_that_closes_its_origin) {

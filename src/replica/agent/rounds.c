@@ -278,7 +278,7 @@ static bool take_logged(struct replica *replica, struct session *session, struct
 
 /* A message that has reached a subscriber would be delivered again after a move. */
 static bool reaches_subscriber(const struct replica *replica, const struct request *request) {
-    return request->command != NULL && request->command->id == ID_PUBLISH && request->count > 1 &&
+    return request->command != NULL && request->command->id == ID_PUBLISH &&
            !emitter_reaches_only(replica->storages, request->args[1], 0);
 }
 

@@ -89,6 +89,7 @@ Test(level, a_newer_command_is_refused_until_all_nodes_know_it, .init = begin, .
                "version; upgrade it first\r\n-EXECABORT Transaction discarded because of previous "
                "errors.\r\n");
     }
+    cr_expect_not(replica_level_may_rise(box.replicas[1]));
     upgrade_last();
     cr_assert(replica_box_settle(&box));
     for (uint32_t node = 1; node <= 3; node++)
@@ -184,11 +185,13 @@ Test(floor, is_reached_with_a_member_down_but_the_next_level_waits_for_it, .fini
     cr_assert(replica_box_settle(&box));
     replica_box_run(&box, 5 * SECOND);
     cr_expect(level_of(1) == LEVEL_FLOOR && level_of(2) == LEVEL_FLOOR);
+    cr_expect(replica_level_may_rise(box.replicas[1]));
     expect(1, "SET key new IFEQ old KEEPTTL GET\r\n", "$3\r\nold\r\n");
     replica_box_boot(&box, 3);
     replica_box_run(&box, SECOND);
     for (uint32_t node = 1; node <= 3; node++)
         cr_expect_eq(level_of(node), LEVEL_NEWEST);
+    cr_expect_not(replica_level_may_rise(box.replicas[1]));
     expect(3, "GET key\r\n", "$3\r\nnew\r\n");
 }
 
@@ -244,6 +247,9 @@ static void expect_no_service_below_the_floor(enum replica_read_mode mode) {
     cr_expect_eq(box.replicas[node]->known_leader, leader);
     cr_expect_eq(box.replicas[node]->proposer.origin, 0);
     cr_expect(reader->replies.size == 0 && writer->replies.size == 0);
+    cr_expect_null(strstr(replica_unavailable_error(box.replicas[node]), BELOW_FLOOR_REASON));
+    replica_peer_speaks(box.replicas[node], leader, LEVEL_FLOOR);
+    cr_expect_not_null(strstr(replica_unavailable_error(box.replicas[node]), BELOW_FLOOR_REASON));
 
     box.replicas[leader]->level_index = 0;
     cr_expect(box_client_expect(&box, reader, "*-1\r\n"));

@@ -3,6 +3,7 @@
 
 #include "src/replica/psync/replconf.h"
 #include "src/replica/psync/resync.h"
+#include "storages/core/command/modules.h"
 #include "storages/core/rdb/rdb_format.h"
 #include "storages/snapshot/rdb_outline.h"
 #include "storages/snapshot/rdb_write.h"
@@ -74,6 +75,7 @@ Test(psync, an_invalid_replconf_changes_nothing) {
         "listening-port 1 ip-address a\r\nb",
         "listening-port 1 rdb-only 2",
         "listening-port 1 rdb-filter-only keys",
+        "listening-port 1 hamok-check nonsense",
         "listening-port 1 version nine",
         "listening-port 1 version nine.0",
         "listening-port 1 version 256.0",
@@ -99,6 +101,14 @@ Test(psync, an_empty_value_is_allowed_for_host_and_filter) {
                  REPLCONF_STORED);
     cr_expect_str_empty(replconf.host);
     cr_expect_eq(replconf.filter, FILTER_EMPTY);
+}
+
+Test(psync, a_check_names_its_modules_and_asks_for_no_stream) {
+    struct replconf replconf = {0};
+    uint64_t offset;
+    cr_expect_eq(parse(&replconf, "hamok-check search", &offset), REPLCONF_STORED);
+    cr_expect(replconf.is_check && replconf.is_rdb_only);
+    cr_expect_eq(replconf.checked_modules, MODULE_SEARCH);
 }
 
 Test(psync, a_file_with_field_expiry_needs_a_replica_that_supports_it) {

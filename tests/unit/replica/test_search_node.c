@@ -47,9 +47,17 @@ static void note_marker(void *marker) {
     if (on_marker != NULL) on_marker(marker);
 }
 
+static uint32_t progress_notes[2]; /* by keeps_lead */
+
+static void note_progress(void *driver, bool keeps_lead) {
+    (void)driver;
+    progress_notes[keeps_lead]++;
+}
+
 static void configure(struct replica_config *config) {
     config->search = (struct search_config){.has_room = has_room,
                                             .may_grow = has_room,
+                                            .note_progress = note_progress,
                                             .slowdown = slowdown,
                                             .ends_iterations = true,
                                             .omits_graphs = omits_graphs,
@@ -1048,5 +1056,17 @@ Test(search_node, files_of_graphs_get_only_the_disk_space_that_is_spare) {
     replica->disk_space.capacity = 101 << 20;
     cr_expect_eq(replica_search_spare_disk(replica), 1 << 20);
     replica->disk_space = unmeasured;
+    end();
+}
+
+Test(search_node, only_a_long_query_reports_progress_to_the_watchdog) {
+    clock_step_us = 1;
+    begin(1);
+    ask(clients[leader], "RAFT SET enabled-modules 31\r\nVADD v VALUES 2 1 0 e\r\n", ":1");
+    ask(clients[leader], "VSIM v ELE e\r\n", "$1\r\ne");
+    cr_expect(progress_notes[false] == 0 && progress_notes[true] == 0);
+    clock_us = box.now_us + 2 * (uint64_t)QUERY_SHORT_MS * 1000;
+    ask(clients[leader], "VSIM v ELE e\r\n", "$1\r\ne");
+    cr_expect(progress_notes[false] > 0 && progress_notes[true] > 0);
     end();
 }

@@ -501,6 +501,7 @@ Test(witness, the_last_data_node_stays, .init = begin, .fini = end) {
     restart(leader, true);
     run(2 * SECOND_US);
     expect_trouble(leader, "no voter of the cluster is a data node");
+    cr_expect(replica_role_is_rejected(box.replicas[leader]));
     restart(leader, false);
     cr_expect(replica_box_settle(&box));
 }

@@ -348,6 +348,24 @@ Test(all_keys, a_script_is_found_wherever_it_was_sent) {
     expect_prefix(ask(B, "SCRIPT LOAD ("), "-ERR Error compiling script");
 }
 
+/* The strict rules can be turned off only in the older shard. */
+Test(all_keys, a_script_without_keys_is_found_without_the_strict_rules) {
+    static const struct exchange cases[] = {
+        {B, "EVAL return(7) 0", ":7"},
+        {A, "EVALSHA bc70ae583496ef68242126e5f723b4224435af02 0", ":7"},
+        {B, "EVAL return(8) 0", ":8"},
+        {A, "MULTI\r\nEVALSHA ac755094c6f49e2db217979cda1c2f2456002853 0\r\nEXEC",
+         "+OK +QUEUED *1 :8"},
+    };
+    shard_box_begin_older(&box, 2, 1, A);
+    shard_box_meet_all(&box);
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RAFT"), BYTES("SET"), BYTES("standalone-strict-scripts"),
+                          BYTES("2")),
+           "+OK");
+    AWAIT(storages_settings(storages_of(A))->strict_scripts == STRICT_SCRIPTS_NO);
+    run_exchanges(cases, COUNT_OF(cases));
+}
+
 Test(all_keys, scripts_work_without_a_shard_and_reach_it_later) {
     begin(3, 1);
     fill();

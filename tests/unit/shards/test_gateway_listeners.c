@@ -268,6 +268,15 @@ Test(caches, invalidates_what_was_read_on_any_shard_once) {
     end();
 }
 
+Test(caches, does_not_track_the_keys_of_once) {
+    begin(1);
+    struct client *client = track(A, 0);
+    EXPECT(ask(client, "ONCE {b}token INCR b\r\n"), ":1");
+    EXPECT(call(B, "SET", "b", "2"), "+OK");
+    EXPECT(after(20 * MS, client), "");
+    end();
+}
+
 Test(caches, noloop_hides_only_the_clients_own_changes) {
     begin(1);
     struct client *client = track(A, TRACKING_NOLOOP | TRACKING_BROADCAST);

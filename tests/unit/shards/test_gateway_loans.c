@@ -2,7 +2,7 @@
 #include "base/memory.h"
 #include "src/replica/gateway/gateway_internal.h"
 #include "storages/core/keyspace/loans.h"
-#include "tests/unit/shards/gateway_fixture.h"
+#include "tests/unit/shards/gateway_results.h"
 
 #define CALL(group, ...) SHARD_BOX_CALL(&box, group, __VA_ARGS__)
 
@@ -140,6 +140,79 @@ Test(gateway_loans, of_large_pops_return_when_the_origin_is_closed) {
     separate(A, B);
     shard_box_run(&box, 1500 * MS);
     EXPECT(length(B), ":1");
+}
+
+/* Returns when the gateway has the element, and the shard does not have its decision yet. */
+static void borrow_large(void) {
+    push_large();
+    send_text(client, "BLPOP b 0\r\n");
+    const struct gateway_client *own = client->box->session->gateway;
+    AWAIT(own->first->state == UNIT_LENT);
+    separate(A, B);
+}
+
+static void expect_element_back(void) {
+    heal();
+    AWAIT(loans_at(B) == 0 && strcmp(length(B), ":1") == 0);
+}
+
+#define NO_ANSWER                                                                                  \
+    "-UNKNOWN its shard did not answer in time: this command may or may not have been executed"
+
+Test(gateway_loans, of_large_pops_return_when_the_decision_times_out) {
+    replica_of(client)->config.sealed_wait_us = 300 * MS;
+    shard_box_replica(&box, B)->config.sealed_wait_us = SECOND;
+    borrow_large();
+    EXPECT(next(client), NO_ANSWER);
+    expect_element_back();
+}
+
+Test(gateway_loans, of_large_pops_return_when_the_shard_is_silent_for_too_long) {
+    replica_of(client)->config.silence_us = 500 * MS;
+    borrow_large();
+    EXPECT(next(client), NO_ANSWER);
+    expect_element_back();
+}
+
+Test(gateway_loans, of_large_pops_return_when_the_client_leaves_after_the_decision) {
+    borrow_large();
+    leave(client);
+    shard_box_run(&box, 20 * MS);
+    expect_element_back();
+}
+
+Test(gateway_loans, of_large_pops_return_when_the_client_leaves_before_the_result) {
+    push_large();
+    EXPECT(ask(client, "INCR {b}n\r\n"), ":1");
+    box.unreachable[B] = 1u << A;
+    send_text(client, "BLPOP b 0\r\n");
+    AWAIT(loans_at(B) == 1);
+    leave(client);
+    expect_element_back();
+}
+
+Test(gateway_loans, of_large_pops_return_when_the_client_stops_sending_after_an_election) {
+    push_large();
+    EXPECT(ask(client, "INCR {b}n\r\n"), ":1");
+    replica_box_kill(&box.groups[B], 1);
+    send_text(client, "LPOP b\r\n");
+    shard_box_run(&box, 10 * MS);
+    replica_client_departs(replica_of(client), client->box->session, DEPARTURE_INPUT_ENDED);
+    replica_box_boot(&box.groups[B], 1);
+    EXPECT(next(client), "-" GATEWAY_UNREACHABLE);
+    expect_element_back();
+}
+
+Test(gateway_loans, are_refused_if_truncated_or_if_the_command_does_not_pop) {
+    static const char note[LOAN_HEAD_SIZE];
+    for (size_t size = sizeof(note) - 1; size <= sizeof(note); size++) {
+        replace_result((struct result_edit){RESULT_REPLY, NULL, RESULT_LOAN, {note, size}, 0});
+        uint64_t batches = replica_gateway_figures(replica_of(client)).batches;
+        send_text(client, "GET b\r\n");
+        AWAIT(result_edit.kind == 0);
+        (void)next(client);
+        cr_expect_eq(replica_gateway_figures(replica_of(client)).batches, batches, "no decision");
+    }
 }
 
 static void start_with_three(void) {

@@ -2,6 +2,8 @@
  */
 #include <criterion/criterion.h>
 
+#include "base/memory.h"
+#include "src/replica/cluster/usage_polls.h"
 #include "src/replica/state/replica_internal.h"
 #include "storages/core/keyspace/key_usage.h"
 #include "storages/core/keyspace/storages.h"
@@ -233,4 +235,87 @@ Test(key_usage, a_move_limits_the_idle_time) {
     move(B, C, "b");
     pass_seconds(4);
     cr_expect_eq(idle_at(asker), 4);
+}
+
+Test(key_usage, a_silent_member_may_still_serve_local_reads) {
+    struct client *reader = begin_with_key(), *asker = connect_at(0);
+    replica_of(asker)->config.read_mode = REPLICA_READ_LOCAL;
+    group(B)->cut[reader->box->node] = true;
+    replica_of(asker)->link_up[reader->box->node] = false;
+    shard_box_run(&box, 2 * SECOND);
+    cr_expect_eq(idle_at(asker), 0);
+}
+
+Test(key_usage, a_single_node_needs_no_poll_for_the_frequency) {
+    begin(1);
+    set_setting(A, "maxmemory-policy", EVICT_ALL_LFU);
+    EXPECT(ask_all(connect_to(A, false), "SET a 1\r\nOBJECT FREQ a\r\n"), "+OK :5");
+}
+
+Test(key_usage, unusual_requests_get_their_replies) {
+    static const struct {
+        const char *requests, *start;
+    } cases[] = {
+        {"SCRIPT LOAD " IDLE "\r\n", "$40 " IDLE_SHA},
+        {"EVALSHA short 1 b\r\n", "-NOSCRIPT"},
+        {"EVALSHA 0123456789012345678901234567890123456789 1 b\r\n", "-NOSCRIPT"},
+        {"EVAL return(7) 1 b\r\nEVALSHA bc70ae583496ef68242126e5f723b4224435af02 1 b\r\n", ":7 :7"},
+        {"OBJECT IDLETIME b\r\nOBJECT IDLETIME\r\n", ":100 -ERR wrong number of arguments"},
+    };
+    (void)begin_with_key();
+    struct client *asker = connect_at(0);
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        expect_start(ask_all(asker, cases[i].requests), cases[i].start);
+    EXPECT(ask(asker, "OBJECT IDLETIME b\r\nOBJECT IDLE"), ":100");
+    EXPECT(ask(asker, "TIME b\r\n"), ":100");
+    EXPECT(call(A, "OBJECT", "IDLETIME", ""), "$-1");
+
+    struct buffer requests = {0};
+    for (int i = 0; i < 1100; i++) /* more than one poll looks at */
+        buffer_append_format(&requests, "OBJECT IDLETIME {b}%d\r\n", i + 3);
+    buffer_append_byte(&requests, 0);
+    cr_expect_eq(strlen(ask_all(asker, requests.data)), 1100 * strlen("$-1 ") - 1);
+    buffer_clear(&requests);
+
+    enum { KEY_BYTES = 16 << 20 }; /* too large for a poll */
+    char *key = memory_allocate_zeroed(KEY_BYTES);
+    memcpy(key, "{b}", 3);
+    EXPECT(SHARD_BOX_CALL(&box, B, BYTES("OBJECT"), BYTES("IDLETIME"), bytes_of(key, KEY_BYTES)),
+           "$-1");
+    memory_release(key);
+}
+
+static char poll_id[2 * sizeof(uint64_t)]; /* the owner and the number */
+
+static bool drop_poll(uint32_t from, struct replica_packet *packet) {
+    (void)from;
+    struct bytes head = buffer_bytes(&packet->head), names = BYTES("\0\2\0\0\0\0b");
+    if (head.size < names.size + sizeof(poll_id) ||
+        !bytes_equal(bytes_slice(head, head.size - names.size, SIZE_MAX), names))
+        return false;
+    memcpy(poll_id, head.data + head.size - names.size - sizeof(poll_id), sizeof(poll_id));
+    replica_packet_destroy(packet);
+    return true;
+}
+
+Test(key_usage, an_answer_counts_only_for_its_poll_and_with_a_figure_for_each_key) {
+    (void)begin_with_key();
+    struct client *asker = connect_at(0);
+    group(B)->delays = drop_poll;
+    send_text(asker, "OBJECT IDLETIME b\r\n");
+    EXPECT(after(20 * MS, asker), "");
+    char answer[sizeof(poll_id) + (RAFT_NODES_MAX + 1) * sizeof(uint32_t)] = {0};
+    memcpy(answer, poll_id, sizeof(poll_id));
+    for (uint32_t offset = 1; offset <= 2; offset++) {
+        struct bytes truncated = {answer, sizeof(answer) - 1};
+        cr_expect_eq(usage_polls_receive(replica_of(asker), node_at(offset), truncated),
+                     ERROR_MALFORMED);
+    }
+    answer[sizeof(uint64_t)] ^= 1;
+    for (uint32_t offset = 1; offset <= 2; offset++) {
+        struct bytes late = {answer, sizeof(answer)};
+        cr_expect_eq(usage_polls_receive(replica_of(asker), node_at(offset), late), ERROR_NONE);
+    }
+    EXPECT(after(200 * MS, asker), "");
+    EXPECT(next(asker), ":0");
 }

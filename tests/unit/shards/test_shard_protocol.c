@@ -301,6 +301,7 @@ Test(shard_messages, have_no_effect_if_their_body_is_malformed, .init = begin, .
         {MESSAGE_RELAY, BYTES("")},
         {MESSAGE_RELAY, BYTES(ZEROS_8 "\1")},
         {MESSAGE_RELAYED, BYTES(ZEROS_8)},
+        {MESSAGE_RELAYED, BYTES(ZEROS_8 ZEROS_8 ZEROS_8 "\0" ZEROS_8)},
         {MESSAGE_MEET_ANSWER, BYTES(ZEROS_8)},
         {MESSAGE_MEET_ANSWER, BYTES(ZEROS_8 "\3")},
         {MESSAGE_MEET_ANSWER, BYTES("nonce...\1")},
@@ -373,6 +374,9 @@ Test(shard_messages, do_not_end_a_meeting_if_they_are_malformed, .init = begin, 
 
 Test(shard_meet, is_malformed_without_a_summary_and_a_nonce, .init = begin, .fini = end) {
     wire_put_u8(compose(C, A, MESSAGE_MEET), 1);
+    cr_expect_eq(send(C), ERROR_MALFORMED);
+    static const char with_nonce_0[1 + GROUP_SUMMARY_SIZE + sizeof(uint64_t)] = {1};
+    buffer_append(compose(C, A, MESSAGE_MEET), with_nonce_0, sizeof(with_nonce_0));
     cr_expect_eq(send(C), ERROR_MALFORMED);
 }
 

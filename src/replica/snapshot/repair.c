@@ -24,6 +24,22 @@ static void fail_beyond_repair(struct replica *replica) {
                  replica->damage, journal_notice(replica->journal), replica->config.raft.id);
 }
 
+/* The entries that added the other members may be in the corrupt part of the log. */
+static void fail_as_only_voter(struct replica *replica) {
+    const struct members *last_seen = replica->config.last_seen;
+    if (last_seen != NULL && last_seen->count > 1)
+        replica_fail(replica,
+                     "%s: the intact part of the log names no other voter. If the cluster has lost "
+                     "its majority, run hamok-server --recover on the node with the most data. If "
+                     "it has a leader, run " MEND_REPLACE("%u"),
+                     replica->damage, replica->config.raft.id);
+    else
+        replica_fail(replica,
+                     "%s: there is no other node to recover from: keep the intact data with "
+                     "hamok-server --recover, or restore a backup",
+                     replica->damage);
+}
+
 void replica_mend_log(struct replica *replica) {
     struct journal *journal = replica->journal;
     const struct raft_position *snapshot = &replica->snapshots.position;
@@ -32,10 +48,7 @@ void replica_mend_log(struct replica *replica) {
     snprintf(replica->damage + size, sizeof(replica->damage) - size, "%s%s",
              size > 0 ? "; and " : "", journal_problem(journal));
     if (is_only_voter(replica)) {
-        replica_fail(replica,
-                     "%s: there is no other node to recover from: keep the intact data with "
-                     "hamok-server --recover, or restore a backup",
-                     replica->damage);
+        fail_as_only_voter(replica);
         return;
     }
     if (journal_vote_is_lost(journal)) {

@@ -98,6 +98,30 @@ Test(repair, a_node_that_is_alone_has_nobody_to_supply_it, .fini = end) {
     cr_expect_eq(replica_presence(replica).term, 0);
 }
 
+static void begin_alone_and_grow(struct replica_config *config) {
+    static struct members first;
+    first = box.founders;
+    members_drop(&first, 2);
+    members_drop(&first, 3);
+    config->raft.members = &first;
+    config->last_seen = &box.founders;
+}
+
+/* In a cluster that has grown, --recover would make a second cluster from its old data. */
+Test(repair, a_first_node_whose_log_has_lost_the_others_is_to_be_replaced) {
+    for (uint32_t count = 1; count <= 3; count += 2) {
+        begin_with(count);
+        write_much(1, 20);
+        replica_box_kill(&box, 1);
+        damage_log(1);
+        box.configure = begin_alone_and_grow;
+        replica_box_boot(&box, 1);
+        expect_trouble(1, count == 1 ? "there is no other node to recover from"
+                                     : "If it has a leader, run RAFT ADD host:port REPLACE 1");
+        end();
+    }
+}
+
 Test(repair, with_log_and_vote_lost_at_once_nobody_can_tell, .fini = end) {
     begin_with(3);
     write_much(1, 20);

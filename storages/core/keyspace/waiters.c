@@ -639,6 +639,7 @@ void waiters_note_database(struct storages *storages, uint8_t db) {
 
 void waiters_move(struct waiters *waiters, struct storages *storages) {
     waiters->storages = storages;
+    storages->unit_serves |= waiters->ready_count > 0; /* A stopped unit leaves its keys ready. */
     for (struct waiter *waiter = waiters->first; waiter != NULL; waiter = waiter->next)
         wake(waiters, waiter);
     note_who_waits(storages);

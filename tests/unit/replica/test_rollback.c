@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "src/replica/node_internal.h"
+#include "src/replica/replay.h"
+#include "storages/core/acl/users.h"
 #include "storages/core/effects/effects.h"
 #include "storages/core/units/whole_unit.h"
 #include "tests/unit/fixtures/replica_box.h"
@@ -182,6 +184,77 @@ static void stop_slowly(struct box_client *client, uint64_t us) {
     replica_snapshot_written(box.replicas[1], ERROR_NONE, file.size, replica_box_moment(&box, 1));
     buffer_clear(&file);
     cr_expect(box_client_expect(&box, client, BALANCE));
+}
+
+/* Its node has planned the subscription already. */
+Test(rollback, closes_a_client_whose_stopped_transaction_subscribes) {
+    begin(1);
+    struct box_client *client = replica_box_client(&box, leader);
+    expect_reply(client, "MULTI\r\nSUBSCRIBE c\r\nDEL a\r\n" SCRIPT(HOG) "EXEC\r\n",
+                 OK QUEUED QUEUED QUEUED ABORTED NO_MEMORY);
+    cr_expect_neq(client->session->ending, SESSION_STAYS);
+    expect_on(leader, "PUBLISH c m\r\nGET a\r\n", ":0\r\n" BALANCE);
+    box_client_close(&box, client);
+    end();
+}
+
+Test(rollback, gives_a_stream_reader_nothing_of_the_stopped_unit) {
+    begin(1);
+    struct box_client *reader = replica_box_client(&box, leader);
+    box_client_send(&box, reader, "XREAD BLOCK 0 STREAMS x $\r\n");
+    replica_box_run(&box, 10 * MS);
+    expect_on(leader, SCRIPT("redis.call('XADD', 'x', '1-1', 'f', 'v') " HOG), "-" NO_MEMORY);
+    expect_on(leader, "XADD x 1-2 f v\r\n", "$3\r\n1-2\r\n");
+    cr_expect(box_client_expect(&box, reader,
+                                "*1\r\n*2\r\n$1\r\nx\r\n*1\r\n*2\r\n$3\r\n1-2\r\n"
+                                "*2\r\n$1\r\nf\r\n$1\r\nv\r\n"));
+    box_client_close(&box, reader);
+    end();
+}
+
+Test(rollback, does_not_leave_a_reader_waiting_whose_permission_it_restores) {
+    begin(1);
+    struct replica *replica = box.replicas[leader];
+    expect_on(leader, "RAFT USER u resetchannels on ~* +@all\r\n", OK);
+    struct box_client *reader = replica_box_client(&box, leader);
+    replica_session_log_in(replica, reader->session,
+                           storages_find_user(replica->storages, BYTES("u"))->number);
+    box_client_send(&box, reader, "XREAD BLOCK 0 STREAMS x $\r\n");
+    replica_box_run(&box, 10 * MS);
+    expect_on(leader, "MULTI\r\nRAFT USER u resetchannels -xread\r\n" SCRIPT(HOG) "EXEC\r\n",
+              OK QUEUED QUEUED ABORTED NO_MEMORY);
+    cr_expect(
+        box_client_expect(&box, reader, "-UNBLOCKED by a transaction that was rolled back\r\n"));
+    expect_reply(reader, "XREAD STREAMS x 0\r\n", "*-1\r\n");
+    box_client_close(&box, reader);
+    end();
+}
+
+static const char *replay_log(struct replay *replay) {
+    const struct replica *replica = box.replicas[leader];
+    const char *problem = NULL;
+    struct entry entry;
+    for (uint64_t index = 1; index <= replica->applied_index && problem == NULL; index++) {
+        cr_assert(raft_entry_at(replica->raft, index, &entry));
+        problem = replay_apply(replay, entry.image);
+    }
+    return problem;
+}
+
+Test(rollback, fails_a_replay_until_it_omits_the_stopped_unit) {
+    begin(3);
+    expect_on(leader, STOPPED_SCRIPT "GET a\r\n", "-" NO_MEMORY BALANCE);
+    const struct replica_config *config = &box.replicas[leader]->config;
+    struct replay *failed = replay_create(config, &(struct snapshot_load){0});
+    cr_expect_not_null(replay_log(failed));
+    cr_assert_not_null(replay_find_stop(failed));
+    struct replay *replay = replay_create(config, &(struct snapshot_load){0});
+    replay_skip(replay, replay_find_stop(failed));
+    cr_expect_null(replay_log(replay));
+    cr_expect_eq(replay_digest(replay), replica_digest(box.replicas[leader]));
+    replay_destroy(failed);
+    replay_destroy(replay);
+    end();
 }
 
 Test(rollback, refuses_retries_for_ten_times_its_duration) {

@@ -41,6 +41,7 @@ Test(raft, one_node_elects_itself_once_its_vote_is_durable) {
     cr_expect_eq(raft_role(raft), RAFT_CANDIDATE);
     box_persist(&box, 1);
     cr_expect_eq(raft_role(raft), RAFT_LEADER);
+    cr_expect_not(raft_leads_alone(raft), "it does not know yet what is committed");
     box_read(&box, 1, 1, false);
     cr_expect_eq(box.reads[1].state, BOX_READ_WAITING);
     box_propose(&box, 1, BYTES("a"));
@@ -51,6 +52,9 @@ Test(raft, one_node_elects_itself_once_its_vote_is_durable) {
     box_settle(&box);
     cr_expect_eq(raft_commit_index(raft), 2);
     cr_expect(raft_has_lease(raft, box.now_us));
+    cr_expect(raft_leads_alone(raft));
+    raft->unfit = RAFT_UNFIT_WITNESS;
+    cr_expect_not(raft_leads_alone(raft), "a witness grants no read");
     cr_expect_eq(box.violation.size, 0, "%s", box.violation.data);
     box_clear(&box);
 }

@@ -724,6 +724,31 @@ Test(journal, an_erasure_leaves_no_old_entry_in_any_file) {
     }
 }
 
+Test(journal, an_erasure_starts_the_log_at_no_segment_within_an_entry) {
+    for (int steps = 0; steps < 12; steps++) {
+        struct node *node = node_create(1);
+        cr_assert_eq(node_recover(node), JOURNAL_READY);
+        append_and_commit(node, 1000);
+        for (int i = 0; i < 200; i++) /* The writer gets ahead of its spares. */
+            node_append(node, 1, 100);
+        journal_erase(node->journal);
+        for (int i = 0; i < steps; i++)
+            node_step(node);
+        node_append(node, 1, 8 * SEGMENT_MAX);
+        for (int i = 0; i < 1000 && journal_is_erasing(node->journal); i++) {
+            node_step(node);
+            if (i % 100 == 99) append_and_commit(node, 100);
+            compact_erased(node);
+        }
+        cr_expect_not(journal_is_erasing(node->journal), "after %d steps", steps);
+        cr_expect_eq(count_stored_entries(node, 1), 0, "after %d steps", steps);
+        uint64_t last = node->last_index;
+        cr_assert_eq(node_restart(node), JOURNAL_READY);
+        cr_expect_eq(node->recovered, last);
+        node_destroy(node);
+    }
+}
+
 Test(journal, loses_nothing_that_was_acknowledged_in_any_crash, .timeout = 120) {
     struct crash_totals totals = {0};
     uint64_t compactions = 0, restarts = 0, fetches = 0;

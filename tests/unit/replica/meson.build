@@ -6,6 +6,7 @@ executable('tests', [
     'test_malformed.c', 'test_member_memory.c', 'test_memory_control.c', 'test_memory_gate.c', 'test_operations.c',
     'test_ledgers.c', 'test_links.c', 'test_loans.c', 'test_memory_only.c',
     'test_once.c', 'test_origins.c', 'test_packets.c',
+    'test_ledger_limits.c', 'test_session_calls.c',
     'test_pacing.c', 'test_pause.c', 'test_pre_vote.c', 'test_prefetch.c', 'test_proposer.c',
     'test_provisional_login.c', 'test_psync.c',
     'test_reads.c', 'test_refusal.c', 'test_rejoin.c',

@@ -169,6 +169,9 @@ Test(malformed, a_special_record_has_one_form) {
         {RECORD_OWN, true, 1, BYTES("x")},
         {RECORD_CLIENT_GONE, true, 0},
         {RECORD_CLIENT_GONE, false, 1, BYTES("x")},
+        {RECORD_TAKE, true, 0},
+        {RECORD_TAKE, false, 1, BYTES("x")},
+        {RECORD_LEDGER_END, true, 0},
         {RECORD_ALLOWANCE, false, 0},
         {RECORD_ALLOWANCE, true, 1, BYTES(ZEROS_8 ZEROS_8 "\0")},
         {RECORD_ALLOWANCE, false, 1, BYTES(ZEROS_8 ZEROS_8 "\0x")},
@@ -187,6 +190,23 @@ Test(malformed, a_special_record_has_one_form) {
         cr_assert_eq(command_record_read(bytes_of(bytes, sizeof(bytes)), &record), ERROR_NONE);
         cr_expect_eq(command_record_validate(&record, NULL, cases[i].in_group), ERROR_MALFORMED,
                      "row %zu", i);
+    }
+}
+
+Test(malformed, a_record_of_a_loan_or_a_ledger_has_one_form) {
+    static const struct bytes arguments[] = {BYTES("short"), BYTES("")};
+    static const struct command_record records[] = {
+        {.id = RECORD_DECLINE, .flags = RECORD_GROUP},
+        {.id = RECORD_LEDGER_END, .count = 2},
+        {.id = RECORD_TAKE, .position = {.round = 1, .end = 1}},
+        {.id = RECORD_ALLOWANCE, .position = {.round = 1, .end = 1}},
+        {.id = RECORD_EXEC, .flags = RECORD_GROUP, .count = 1}, /* without its command */
+    };
+    for (size_t i = 0; i < COUNT_OF(records); i++) {
+        struct batch *batch = batch_create_apart(0);
+        batch_append(batch, &records[i], arguments, NULL);
+        cr_expect_eq(batch_validate(batch_body(batch), 1, NULL), ERROR_MALFORMED, "row %zu", i);
+        batch_destroy(batch);
     }
 }
 
@@ -263,6 +283,8 @@ Test(malformed, only_a_command_or_a_transaction_can_be_skipped) {
         {{.id = RECORD_ALLOWANCE}},
         {{.id = RECORD_CANCELLED}},
         {{.id = RECORD_CLIENT_GONE}},
+        {{.id = RECORD_TAKE}},
+        {{.id = RECORD_LEDGER_END}},
         {{.id = 1, .flags = RECORD_IN_GROUP}},
         {{.id = 1}, true},
     };
@@ -284,6 +306,8 @@ Test(malformed, a_decision_has_a_kind_and_follows_its_command) {
     } cases[] = {
         {BYTES(ONE_8 ZEROS_8 ZEROS_4 ZEROS_4 LARGEST_8), ERROR_MALFORMED},
         {BYTES(ONE_8 ZEROS_8 ZEROS_4 "\7\0\0\0" LARGEST_8), ERROR_MALFORMED},
+        {BYTES(ONE_8 ZEROS_8 ZEROS_4 "\10\0\0\0" LARGEST_8), ERROR_MALFORMED},
+        {BYTES(ONE_8 ZEROS_8 ZEROS_4 "\7\0\0\x7f" LARGEST_8), ERROR_MALFORMED},
         {BYTES(ONE_8 ZEROS_8 ZEROS_4 "\6\0\0\0" ZEROS_8), ERROR_NONE},
         {BYTES(ZEROS_8 ZEROS_8 ZEROS_4 "\1\0\0\0" LARGEST_8), ERROR_RANGE},
         {BYTES(ONE_8 ZEROS_8 ZEROS_4 "\1\0\0\0" ONE_8), ERROR_RANGE},

@@ -150,6 +150,14 @@ static const struct {
     {"MULTI\r\nDEL q\r\nGETDEL s\r\nEXEC\r\n", QUEUED ABORTED},
     {"MULTI\r\nDEL s\r\nRPOP q\r\nRPOP q\r\nRPOP q\r\nRPOP q\r\nEXEC\r\n",
      QUEUED "+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n" ABORTED},
+    {"MULTI\r\nDEL s\r\nRPOP q 2\r\nRPOP q 2\r\nEXEC\r\n", QUEUED "+QUEUED\r\n" ABORTED},
+    {"MULTI\r\nDEL list\r\nRPOP x 9223372036854775807\r\nRPOP x 9223372036854775807\r\nEXEC\r\n",
+     QUEUED "+QUEUED\r\n*3\r\n:1\r\n*-1\r\n*-1\r\n"},
+    {"MULTI\r\nDEL list\r\nRPOP x no\r\nRPOP x no\r\nEXEC\r\n",
+     QUEUED "+QUEUED\r\n*3\r\n:1\r\n-ERR value is out of range, must be positive\r\n"
+            "-ERR value is out of range, must be positive\r\n"},
+    {"MULTI\r\nDEL s\r\nRPOP x\r\nRPOP q\r\nRPOP q 3\r\nEXEC\r\n",
+     QUEUED "+QUEUED\r\n+QUEUED\r\n" ABORTED, 1},
     {"MULTI\r\nLPOP q\r\nLPOP q 3\r\nEXEC\r\n", QUEUED ABORTED, 1},
     {"MULTI\r\nDEL list\r\nLPOP list 4\r\nEXEC\r\n", QUEUED "*2\r\n:1\r\n*-1\r\n"},
     /* The list is not in that database when the transaction starts. */
@@ -175,6 +183,23 @@ Test(memory_gate, removes_nothing_that_it_cannot_return) {
                      undeliverable_cases[i].rollbacks, "case %zu", i);
         end(client);
     }
+}
+
+Test(memory_gate, refuses_the_writes_after_a_withheld_reply_if_it_cannot_roll_back) {
+    struct box_client *client = begin_with_large_list();
+    replica_box_lower_level(&box, LEVEL_OF_WHOLE_UNITS - 1);
+    char replies[500];
+    (void)snprintf(replies, sizeof(replies),
+                   QUEUED "+QUEUED\r\n+QUEUED\r\n*4\r\n+OK\r\n-OOM command not allowed when its "
+                          "result would exceed the memory limit of node %u (256 MB).\r\n:4\r\n"
+                          "-OOM command not executed, because an earlier reply of its transaction "
+                          "did not fit into memory.\r\n:4\r\n",
+                   small);
+    cr_expect(answers(client, "SWAPDB 0 1\r\n", NEARLY_NONE, "+OK\r\n"));
+    cr_expect(answers(
+        client, "MULTI\r\nSWAPDB 0 1\r\nLRANGE q 0 -1\r\nLLEN q\r\nDEL q\r\nEXEC\r\nLLEN q\r\n",
+        NEARLY_NONE, replies));
+    end(client);
 }
 
 Test(memory_gate, is_never_exhausted_by_a_new_delivery_reserve) {

@@ -184,8 +184,10 @@ Test(journal_writer, a_slow_background_sync_does_not_lower_the_synced_index) {
     struct write background = begin_background_sync(&f);
     journal_write_synced(f.journal, 3);
     complete(&f, write_entry(&f, 10));
+    uint64_t number = journal_synced_number(f.journal);
     complete(&f, background);
     cr_expect_eq(journal_synced_index(f.journal), 3);
+    cr_expect_eq(journal_synced_number(f.journal), number);
     journal_destroy(f.journal);
 }
 

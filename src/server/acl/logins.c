@@ -143,13 +143,12 @@ bool logins_is_password_removed(const struct server *server, uint32_t number,
     return is_removed;
 }
 
-bool logins_still_accept(const struct session *session) {
-    const struct server *server = session->server;
-    if (auth_cache_judges(server)) return session->authenticated;
-    const struct bytes digest = bytes_of(session->login.password->digest, PASSWORD_SIZE);
-    if (session->user != USER_DEFAULT) {
+bool logins_still_accept(const struct server *server, uint32_t number,
+                         const struct used_password *used) {
+    const struct bytes digest = bytes_of(used->digest, PASSWORD_SIZE);
+    if (number != USER_DEFAULT) {
         const struct user *user =
-            storages_user(replica_storages(server->replica), server->registry, session->user);
+            storages_user(replica_storages(server->replica), server->registry, number);
         return user != NULL && user_accepts(user, digest);
     }
     struct user user;

@@ -42,9 +42,10 @@ struct used_password logins_note_password(const struct server *server, uint32_t 
 bool logins_is_password_removed(const struct server *server, uint32_t number,
                                 const struct used_password *used);
 
-/* For a provisional login with a password. While the node replays its log, the result can change in
- * both directions. */
-bool logins_still_accept(const struct session *session);
+/* Whether the applied users accept that login. While the node replays its log, the result can
+ * change in both directions. */
+bool logins_still_accept(const struct server *server, uint32_t number,
+                         const struct used_password *used);
 
 /* Whether there is such a user, who may log in. */
 bool server_knows(const struct server *server, struct bytes name, uint32_t *number);

@@ -26,6 +26,7 @@
 #include "src/replica/state/task.h"
 #include "src/replica/state/watches.h"
 #include "src/sentinel/tracker.h"
+#include "src/server/acl/auth_cache.h"
 #include "src/server/acl/logins.h"
 #include "src/server/client/release.h"
 #include "src/server/disk/own_files.h"
@@ -1095,9 +1096,11 @@ void client_log_in(struct client *client) {
 void client_review_login(struct session *session) {
     struct client *client = session->owner;
     struct server *server = client->server;
-    session->authenticated = session->login.rests_on_password
-                                 ? logins_still_accept(session)
-                                 : session->authenticated && server_lets_in(server);
+    if (!session->login.rests_on_password)
+        session->authenticated = session->authenticated && server_lets_in(server);
+    else if (!auth_cache_judges(server))
+        session->authenticated =
+            logins_still_accept(server, session->user, session->login.password);
     client_note_authentication(client);
     if (session->ending != SESSION_STAYS ||
         !is_kept_out_by_protected_mode(server, client->is_local))

@@ -101,10 +101,13 @@ static bool could_use_data_port(const struct server *server,
     return session->viewpoint.is_tls || client_ports_use(&server->config, false);
 }
 
-/* Whether the client's user may run this command on the data port. */
+/* Whether the client's user may run this command on the data port. The login is checked again,
+ * because this node may have accepted it while it lagged behind a revocation. */
 static bool may_run(const struct sentinel_client *client, const struct command *command,
                     const struct bytes *args, uint32_t count) {
     const struct server *server = client->server;
+    if (client->has_user && !logins_still_accept(server, client->user, &client->password))
+        return false;
     struct acl_request request = {.command = command, .args = args, .count = count};
     return storages_judge(replica_storages(server->replica), server->registry,
                           client->has_user ? client->user : USER_DEFAULT, &request,

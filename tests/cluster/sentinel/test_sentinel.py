@@ -210,6 +210,11 @@ def test_access(cluster):
     admin.ask("ACL DELUSER reader")
     admin.ask("ACL SETUSER later on >l +failover")
     check(client.ask(FAILOVER).startswith("-NOPERM"), "a deleted user has no permissions")
+    for revocation in ("off", "resetpass >other"):  # A node that lags may have accepted the login after that.
+        admin.ask("ACL SETUSER later on >l +client")
+        expect([client.ask("AUTH later l"), client.ask("CLIENT UNPAUSE")], ["+OK"] * 2, "a valid login")
+        admin.ask(f"ACL SETUSER later {revocation}")
+        check(client.ask("CLIENT UNPAUSE").startswith("-NOPERM"), "a revoked login has no permissions")
     admin.ask("CONFIG SET requirepass d")
     client = Connection(leader.sentinel)
     for line, wanted in [("AUTH s", "+OK"), ("PING", "+PONG"), (FAILOVER, "-NOAUTH"),

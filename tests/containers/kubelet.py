@@ -219,7 +219,12 @@ class Kubelet(threading.Thread):
         return self.work / "volumes" / self.api.get(f"{CORE}/persistentvolumeclaims/{claim}")["metadata"]["uid"]
 
     def sync_pods(self):
-        for manifest in self.api.get(f"{CORE}/pods")["items"]:
+        manifests = self.api.get(f"{CORE}/pods")["items"]
+        listed = {manifest["metadata"]["uid"] for manifest in manifests}
+        for pod in list(self.pods.values()):
+            if pod.uid not in listed:  # A deletion that races with the binding takes effect at once.
+                pod.deleted.set()
+        for manifest in manifests:
             metadata = manifest["metadata"]
             pod = self.pods.get(metadata["name"])
             if pod is not None and pod.uid == metadata["uid"]:

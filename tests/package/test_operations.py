@@ -15,7 +15,7 @@ from harness import scope
 from harness.checks import check, expect
 from harness.examples import Step
 from harness.process import show_on_failure
-from harness.waits import await_fact, wait_until
+from harness.waits import await_fact, poll, wait_until
 from package.machines import CONF, run
 from package.setups import Operator, mount_npm
 from package.sites import ENVIRONMENT
@@ -250,6 +250,20 @@ def restart(admin, old_password):
     admin.expect_no_loss("the restarts")
 
 
+def expect_all_jobs_run(admin):
+    """BullMQ calls a job failed if it has run, but an outage has refused its completion."""
+    def unfinished():
+        return kept - admin.jobs("ZUNION 2 bull:jobs:completed bull:jobs:failed")
+
+    kept = admin.application.jobs() - admin.discarded
+    poll(lambda: not unfinished())
+    expect({job: admin.shell(f"hamok cli HGETALL bull:jobs:{job}") for job in sorted(unfinished())[:5]}, {},
+           "the jobs that the worker has not run")
+    for job in admin.jobs("ZRANGE bull:jobs:failed 0 -1"):
+        reason = admin.shell(f"hamok cli --raw HGET bull:jobs:{job} failedReason")
+        check(re.search(r"^(CLUSTERDOWN|LOADING|UNKNOWN) ", reason, re.M), f"{job} has failed with {reason}")
+
+
 @pytest.mark.parametrize("arguments", [
     pytest.param("b.example c.example d.example", marks=pytest.mark.full, id="tls"),
     pytest.param("b.example c.example --witness d.example", marks=pytest.mark.long, id="witness"),
@@ -266,5 +280,4 @@ def test_life_of_a_set_up(prepared, arguments):
     undo_flush(admin)
     remove_leader(admin)
     restart(admin, old_password)
-    kept = admin.application.jobs() - admin.discarded
-    await_fact(lambda: kept <= admin.jobs("ZRANGE bull:jobs:completed 0 -1"), "the worker completes every job")
+    expect_all_jobs_run(admin)

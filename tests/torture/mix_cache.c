@@ -156,9 +156,13 @@ static bool fill(struct mix_cache *cache) {
            fail(cache, "the cache has evicted nothing");
 }
 
+/* Buffers count towards maxmemory while the cache is filled, so it may have room again later. */
 static bool replica_agrees(struct mix_cache *cache) {
     redisContext *replica = redisConnectUnix(cache->socket);
     long long keys = info_number(cache->clients[0], "\ndb0:keys=");
+    if (keys <= PIPELINE)
+        freeReplyObject(redisCommand(cache->clients[0], "SETRANGE later:%llu %d x",
+                                     (unsigned long long)clock_us(), VALUE_SIZE));
     long long offset = info_number(cache->clients[0], "\nmaster_repl_offset:");
     long long copied = replica->err != 0 ? -1 : info_number(replica, "\ndb0:keys=");
     bool agrees = keys > PIPELINE && copied == keys &&

@@ -19,10 +19,12 @@ struct cut_task {
     struct task task;
     struct replica *replica;
     bool has_files;
+    bool has_begun; /* false: it waits for another client's backup */
 };
 
 static void release_cut(struct task *task) {
-    replica_cut_end(((struct cut_task *)task)->replica);
+    const struct cut_task *cut = (struct cut_task *)task;
+    if (cut->has_begun) replica_cut_end(cut->replica);
     task_free(task);
 }
 
@@ -43,8 +45,9 @@ static void reply_complete(struct command_call *call, const struct cut_result *r
 }
 
 static bool poll_cut(struct task *task, struct command_call *call) {
-    const struct cut_task *cut = (struct cut_task *)task;
-    const struct cut_result *result = replica_cut_result(cut->replica);
+    struct cut_task *cut = (struct cut_task *)task;
+    cut->has_begun = cut->has_begun || replica_cut_begin(cut->replica, cut->has_files);
+    const struct cut_result *result = cut->has_begun ? replica_cut_result(cut->replica) : NULL;
     if (result == NULL) return false;
     if (result->error[0] == '\0') {
         reply_complete(call, result, cut->has_files);
@@ -61,8 +64,6 @@ static void begin_cut(struct command_call *call) {
     bool has_files = call->count == 2;
     if (storages_level(call->storages) < LEVEL_FLOOR) {
         reply_error(call->reply, replica_unavailable_error(replica));
-    } else if (!replica_cut_begin(replica, has_files)) {
-        reply_error(call->reply, "ERR another CLUSTER BACKUP is in progress on this node");
     } else {
         struct cut_task *cut = memory_allocate(sizeof(*cut));
         *cut = (struct cut_task){.task = {.poll = poll_cut, .release = release_cut},

@@ -26,7 +26,7 @@ SCRIPTS = build.ROOT / "scripts"
 CHAIN_TAGS = 64
 SNAPSHOT_BEGINS = "Background saving started"
 # A busy machine may make a shard miss all its holds. The command may then be repeated.
-TRANSIENT = re.compile("in time|before the mark|unreachable|CLUSTERDOWN|another backup|in progress on this node")
+TRANSIENT = re.compile("in time|before the mark|unreachable|CLUSTERDOWN|another backup")
 
 
 def back_up(node, *words):
@@ -136,6 +136,16 @@ def test_one_group():
             await_fact(lambda each=each: set(files_of(each)) <= {newer["file"]}, "the older file is deleted")
         expect(shards.do(node, "CLUSTER", "BACKUP", "VERIFY", first["id"]),
                f"-ERR the file of backup {first['id']} is not on this node", "VERIFY of the older one")
+
+
+def test_second_backup_waits():
+    """A restore that starts again after a failover can meet its own earlier backup."""
+    with shards.Shards(build.SERVER, [1]) as ((node,),), Connection(node) as first, Connection(node) as second:
+        for client in first, second:
+            client.send("CLUSTER", "BACKUP")
+        replies = [first.read(), second.read()]
+        check(not any(map(shards.is_error, replies)), replies)
+        check(fields(replies[0])["id"] != fields(replies[1])["id"], "each client gets its own backup")
 
 
 def test_arguments_and_permissions():

@@ -27,8 +27,7 @@ static enum error receive_raft(struct replica *replica, uint32_t from, struct by
     if (error != ERROR_NONE) return error;
     if (message.from != from || message.to != replica->config.raft.id) return ERROR_FOREIGN;
     /* Unapplied entries stay in memory. The leader resends the ones that are dropped here. */
-    bool is_backlog_full = replica->is_unloaded &&
-                           raft_tail_bytes(replica->raft) > replica->config.raft.tail_bytes_max;
+    bool is_backlog_full = replica_has_full_backlog(replica);
     is_backlog_full |= message.entry_count > 0 && lags_too_far(replica);
     if (is_backlog_full && message.entry_count > 0) return ERROR_NONE;
     if (UNLIKELY(replica->disk_space.drops_entries) && message.entry_count > 0) return ERROR_NONE;

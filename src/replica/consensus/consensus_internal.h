@@ -188,6 +188,8 @@ enum error replica_accept_forward(struct replica *replica, uint32_t from, struct
                                   struct chunk *chunk) MUST_USE;
 enum error replica_accept_origin(struct replica *replica, uint32_t from,
                                  struct bytes body) MUST_USE;
+/* The node cannot apply entries while it loads, and holds as many as it may. */
+bool replica_has_full_backlog(const struct replica *replica);
 /* What kept a leader from taking batches is over: those whose batches it did not take send them
  * again. */
 void replica_call_back(struct replica *replica);

@@ -74,6 +74,15 @@ static void send_expect(struct replica *replica, uint32_t to, uint64_t origin, u
     replica_send(replica, packet, 0);
 }
 
+bool replica_has_full_backlog(const struct replica *replica) {
+    return UNLIKELY(replica->is_unloaded) &&
+           raft_tail_bytes(replica->raft) > replica->config.raft.tail_bytes_max;
+}
+
+static bool takes_batches(const struct replica *replica) {
+    return !replica_is_handing_over(replica) && !replica_has_full_backlog(replica);
+}
+
 enum error replica_accept_forward(struct replica *replica, uint32_t from, struct bytes packet,
                                   struct chunk *chunk) {
     if (packet.size < PACKET_FORWARD_HEAD + ENTRY_HEADER_SIZE) return ERROR_TRUNCATED;
@@ -88,7 +97,7 @@ enum error replica_accept_forward(struct replica *replica, uint32_t from, struct
     if (!replica->leading) return ERROR_NONE; /* The origin sends it again when it knows better. */
     /* For the empty batch of one that waited for room in vain, the reserve is there. */
     bool has_no_room = journal_is_full(replica->journal) && header.count > 0;
-    if (replica_is_handing_over(replica) || has_no_room) {
+    if (!takes_batches(replica) || has_no_room) {
         replica->turned_away |= 1u << from;
         return ERROR_NONE;
     }
@@ -113,7 +122,7 @@ enum error replica_accept_forward(struct replica *replica, uint32_t from, struct
 }
 
 void replica_call_back(struct replica *replica) {
-    if (replica_is_handing_over(replica) || journal_is_full(replica->journal)) return;
+    if (!takes_batches(replica) || journal_is_full(replica->journal)) return;
     for (uint32_t i = 0; i < replica->tail_origins.count && replica->leading; i++) {
         const struct origin *origin = &replica->tail_origins.at[i];
         if ((replica->turned_away & 1u << origin->node) != 0)

@@ -163,27 +163,66 @@ Test(rollback, costs_other_clients_nothing) {
     end();
 }
 
-/* The rollback of this single node has to wait for an open snapshot. */
-static void stop_slowly(struct box_client *client, uint64_t us) {
-    cr_assert(replica_box_snapshot(&box, 1));
-    struct snapshot_options options = {.redis_version = BYTES("7.0.15")};
+struct open_snapshot {
+    struct snapshot_writer *writer;
     char name[DISK_NAME_SIZE];
-    expect_on(1, "SET later 1\r\n", OK);
-    struct snapshot_writer *writer = replica_snapshot_begin(box.replicas[1], &options, name);
+};
+
+/* The leader's rollback has to wait for it. */
+static struct open_snapshot begin_snapshot(void) {
+    cr_assert(replica_box_snapshot(&box, leader));
+    struct snapshot_options options = {.redis_version = BYTES("7.0.15")};
+    struct open_snapshot open;
+    expect_on(leader, "SET later 1\r\n", OK);
+    open.writer = replica_snapshot_begin(box.replicas[leader], &options, open.name);
+    return open;
+}
+
+static void end_snapshot(struct open_snapshot open) {
+    struct buffer file = {0};
+    while (!snapshot_writer_next(open.writer, &file, 1 << 20))
+        continue;
+    snapshot_writer_destroy(open.writer);
+    simulated_disk_put(box.disks[leader], open.name, 0, buffer_bytes(&file));
+    replica_snapshot_written(box.replicas[leader], ERROR_NONE, file.size,
+                             replica_box_moment(&box, leader));
+    buffer_clear(&file);
+}
+
+/* For a single node. */
+static void stop_slowly(struct box_client *client, uint64_t us) {
+    struct open_snapshot open = begin_snapshot();
     expect_reply(client, STOPPED_SCRIPT, "-" NO_MEMORY);
     box_client_send(&box, client, "GET a\r\n");
     expect_on(1, "MULTI\r\nDISCARD\r\n", OK OK);
     replica_box_run(&box, us);
     cr_assert(replica_rolls_back(box.replicas[1]));
     cr_expect_eq(client->replies.size, 0);
-    struct buffer file = {0};
-    while (!snapshot_writer_next(writer, &file, 1 << 20))
-        continue;
-    snapshot_writer_destroy(writer);
-    simulated_disk_put(box.disks[1], name, 0, buffer_bytes(&file));
-    replica_snapshot_written(box.replicas[1], ERROR_NONE, file.size, replica_box_moment(&box, 1));
-    buffer_clear(&file);
+    end_snapshot(open);
     cr_expect(box_client_expect(&box, client, BALANCE));
+}
+
+/* Its replay may need all of its memory, while the others have finished and go on writing. */
+Test(rollback, limits_the_entries_that_a_slow_leader_holds) {
+    enum { WRITES_MAX = 100 };
+    begin(3);
+    struct replica *replica = box.replicas[leader];
+    struct open_snapshot open = begin_snapshot();
+    struct box_client *client = replica_box_client(&box, follower);
+    expect_reply(client, STOPPED_SCRIPT "GET a\r\n", "-" NO_MEMORY BALANCE);
+    replica->config.raft.tail_bytes_max = raft_tail_bytes(replica->raft) + 1000;
+    uint32_t writes = 0;
+    do {
+        client->replies.size = 0;
+        box_client_send(&box, client, "SET b 1\r\n");
+        replica_box_run(&box, 100 * MS);
+    } while (client->replies.size > 0 && ++writes < WRITES_MAX);
+    cr_assert(replica_rolls_back(replica));
+    cr_assert(writes > 0 && writes < WRITES_MAX, "%u writes", writes);
+    end_snapshot(open);
+    cr_expect(box_client_expect(&box, client, OK));
+    box_client_close(&box, client);
+    end();
 }
 
 /* Its node has planned the subscription already. */

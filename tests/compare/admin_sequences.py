@@ -142,13 +142,6 @@ def roll_call():
     return [ask(client, "PING", is_probe=True) for client in CLIENTS + KEEPER]
 
 
-def defers_maxmemory(step):
-    """After WATCH or beside a password, the node replies before the log has the value, so a crash can drop it."""
-    is_watched = any(asked.name == "watch" for asked in step)
-    return any(asked.name == "config|set" and b"maxmemory" in asked.words
-               and (is_watched or b"requirepass" in asked.words) for asked in step)
-
-
 def audit_logins(visitor):
     """What a new connection may do: without a login, and after each attempt to log in."""
     texts = list(PROBES)
@@ -290,6 +283,5 @@ class Sequence:
 
     def crash(self):
         """Hamok is killed without saving, and must then resemble a Redis that only lost its connections."""
-        settings = NODE_DEFAULTS + " maxmemory 0" * any(map(defers_maxmemory, self.steps))
         return [ask(KEEPER, "@crash " + self.chance.choice(["one", "all"])),
-                *fixed(KEEPER, "CONFIG SET " + settings, "ACL LOG RESET", "CONFIG RESETSTAT")]
+                *fixed(KEEPER, "CONFIG SET " + NODE_DEFAULTS, "ACL LOG RESET", "CONFIG RESETSTAT")]

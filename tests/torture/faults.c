@@ -390,7 +390,8 @@ static void end_call_error(struct faults *faults, struct fault *fault) {
 
 bool disk_failure_is_told(const struct nodes *nodes, int node, int status, long from) {
     return WIFEXITED(status) && WEXITSTATUS(status) == 1 &&
-           node_logged(nodes, node, from, "failed:");
+           (node_logged(nodes, node, from, "failed:") ||
+            node_logged(nodes, node, from, "can't be read: Input/output error"));
 }
 
 static bool is_up(const struct nodes *nodes, int node) {

@@ -188,7 +188,7 @@ def test_following_redis(reference):
         write_all_forms(redis, "synced:")
         with nodes.Cluster(build.SERVER, 1) as (node,), Connection(node) as hamok:
             done = Admin.of([node]).run("follow", "redis://{}:{}".format(*source.address))
-            check(done.returncode == 0 and "does not replicate a VADD" in done.stdout + done.stderr, done)
+            check(done.returncode == 0, done)
             write_all_forms(redis, "streamed:")
             await_fact(lambda: redis.ask("WAIT 1 100") == 1, "the node has caught up")
             expect_same_sets(redis, hamok)

@@ -279,7 +279,9 @@ def test_life_of_a_full_node(kind, size, shape):
         late.kill()
         with Connection(leader) as client:
             fill_with_shape(client, shape, size)
-            check(client.counted_memory() > 0.3 * size * MB, f"{client.counted_memory() // MB} MB of data fit")
+            # The reserve for returning a document of a quarter of the limit takes another quarter.
+            share = 0.25 if shape in ("one_array", "one_object") else 0.3
+            check(client.counted_memory() > share * size * MB, f"{client.counted_memory() // MB} MB of data fit")
         others = [node for node in members if node is not late]
         restart(others)
         for node in others:

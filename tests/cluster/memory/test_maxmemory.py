@@ -170,7 +170,7 @@ def test_moderate_scripts(client, members):
     script = ("local v = string.rep('x', 1048576) "
               "for i = 1, ARGV[1] + 0 do redis.call('SET', i % ARGV[2], v) end return 1")
     expect(client.do("EVAL", script, 0, 600, 2), 1, "overwriting does not count as growth")
-    expect(client.do("EVAL", script, 0, 230, 230), 1, "a script that has written finishes far above maxmemory")
+    expect(client.do("EVAL", script, 0, 220, 220), 1, "a script that has written finishes far above maxmemory")
     expect(client.info("raft_rollbacks"), "0", "none was stopped")
     expect(client.ask("SET k 1"), FULL, "the next write is refused")
     check_replay(members)

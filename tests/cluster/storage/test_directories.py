@@ -181,7 +181,7 @@ def untar_over_later_files(node):
     tar("-cf", archive, "-C", node.directory, ".")
     last = max(path(node, "").glob("log-*[0-9]"))
     node.do("SET", "key", "later")
-    later = last.with_name(f"log-{int(last.name[4:]) + 3:010}")
+    later = last.with_name(f"log-{int(last.name[4:]) + 4:010}")  # The newest three are blank spares.
     wait_until(lambda: node.do("SET", "padding", "x" * 2000000) and later.exists(), "more log segments", [node])
     stop(node)
     tar("-xf", archive, "-C", node.directory)

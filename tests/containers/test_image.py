@@ -1,6 +1,6 @@
 """Builds the image and runs it under Podman, in the ways in which people run the Redis image.
 
-The build compiles the server, unless HAMOK_SERVER names one."""
+The image has the server under test. With HAMOK_COMPILE_IMAGE, its build compiles one."""
 import itertools
 import os
 import subprocess
@@ -73,7 +73,7 @@ class Engine:
 
 @pytest.fixture(scope="module")
 def shared_engine():
-    return Engine(*runtime.prepare("redis-server", compiles=not os.environ.get("HAMOK_SERVER")))
+    return Engine(*runtime.prepare("redis-server", compiles="HAMOK_COMPILE_IMAGE" in os.environ))
 
 
 @pytest.fixture

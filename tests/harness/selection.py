@@ -1,8 +1,7 @@
 """A pytest plugin that decides which cases run, in which order, and which of them share a worker."""
 import itertools
-import math
 import os
-import random
+import zlib
 
 import pytest
 
@@ -10,6 +9,12 @@ from harness import build, programs
 
 SHARED_BY_ALL = {"file_scope", "reference"}
 LONG_TIMEOUT_SECONDS = 1800
+# The beginnings of the names of the long cases that take most of the CPU time.
+COSTLY = ("cluster/admin/", "cluster/commands/test_corpus.py", "cluster/consensus/test_slow_commands.py",
+          "cluster/libraries/", "cluster/memory/", "cluster/modules/test_vector_set_limits.py", "cluster/replication/",
+          "cluster/shards/test_rebalance.py", "compare/test_admin.py", "containers/test_compose.py",
+          "containers/test_kubernetes.py", "package/", "purity/test_mutate.py",
+          "purity/test_sources.py::test_unreached", "torture/", "versions/test_stored.py")
 
 
 def pytest_sessionstart(session):
@@ -34,15 +39,22 @@ def deselect_long(config, items):
         items[:] = others
 
 
+def sampling_step(item):
+    """A run with HAMOK_SAMPLE has one in so many of these cases."""
+    if not item.get_closest_marker("long"):
+        return 1
+    return (3 if item.nodeid.startswith(COSTLY) else 1) * (3 if item.get_closest_marker("sampled") else 1)
+
+
 def deselect_unsampled(config, items):
-    """HAMOK_SAMPLE chooses the third, so that all workers collect the same cases."""
-    if seed := os.environ.get("HAMOK_SAMPLE"):
-        grid = [item for item in items if item.get_closest_marker("sampled") and item.get_closest_marker("long")]
-        kept = set()
-        for _, group in itertools.groupby(grid, lambda item: (item.path, item.originalname)):
-            cases = list(group)
-            kept.update(random.Random(seed).sample(cases, math.ceil(len(cases) / 3)))
-        omitted = set(grid) - kept
+    """Consecutive values of HAMOK_SAMPLE cover all cases. Each file is counted alone, because the child of an isolated
+    case collects other files than its parent."""
+    if sample := os.environ.get("HAMOK_SAMPLE"):
+        omitted = set()
+        sampled = [item for item in items if sampling_step(item) > 1]
+        for path, cases in itertools.groupby(sampled, lambda item: item.path):
+            first = int(sample) + zlib.crc32(path.name.encode())
+            omitted.update(item for number, item in enumerate(cases, first) if number % sampling_step(item))
         config.hook.pytest_deselected(items=list(omitted))
         items[:] = [item for item in items if item not in omitted]
 

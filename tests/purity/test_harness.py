@@ -6,10 +6,11 @@ import re
 import shutil
 import subprocess
 import sys
+import unittest.mock
 
 import pytest
 
-from harness import build, criterion, waits
+from harness import build, criterion, selection, waits
 from harness.checks import check, expect
 from purity import tools
 
@@ -263,3 +264,19 @@ def test_full(n): pass
                            "-q", "--collect-only", "-m", markers, tmp_path], cwd=tmp_path, capture_output=True,
                           env={**os.environ, "PYTHONPATH": str(build.TESTS)}, text=True, check=False)
     expect(re.findall(r"::test_(\S+)", done.stdout), expected, done.stdout + done.stderr)
+
+
+def test_consecutive_samples_cover_the_costly_cases(tmp_path, monkeypatch):
+    def case(name, *markers):
+        return unittest.mock.Mock(nodeid=name, path=tmp_path / name, get_closest_marker=markers.count)
+    groups = {9: [case("torture/a.py")] + [case("unit/b.py", "long") for _ in range(4)],
+              3: [case("torture/a.py", "long") for _ in range(4)] + [case("unit/b.py", "long", "sampled")],
+              1: [case("torture/c.py", "long", "sampled") for _ in range(10)]}
+    runs = []
+    for sample in range(9):
+        monkeypatch.setenv("HAMOK_SAMPLE", str(sample))
+        items = [item for cases in groups.values() for item in cases]
+        selection.deselect_unsampled(unittest.mock.Mock(), items)
+        runs += items
+    for count, cases in groups.items():
+        expect({runs.count(item) for item in cases}, {count}, "how many of nine runs have a case")

@@ -175,6 +175,7 @@ static void append(struct link *link, const char *line, struct command_record fi
     bool is_grouped = (fields.flags & RECORD_IN_GROUP) != 0;
     if (!is_grouped) session_push_write(replica, session, &(struct request){.args = args});
     if (!is_grouped && command != NULL && command->blocks_on != 0) session_wait_for_last(session);
+    cr_assert(fields.id != 0 || command != NULL);
     if (fields.id == 0) fields.id = command->id;
     if (fields.id != RECORD_EXEC) fields.count = count - 1;
     fields.flags |= 2;

@@ -191,7 +191,8 @@ def test_follower_discards_an_entry_until_it_fits():
     pytest.param("rlimit", 64, 23, marks=pytest.mark.full),
     *(pytest.param(kind, WITNESS, WITNESS_VALUE_MB, marks=pytest.mark.long) for kind in KINDS)])
 def test_witness_stores_entries_in_a_row(kind, size, entry_mb):
-    with limited(kind, [ROOMY, ROOMY, size], *WHOLE_LOG, witnesses=1) as members:
+    """The entries are as large as the witness accepts, so it has no memory for I/O threads."""
+    with limited(kind, [ROOMY, ROOMY, size], *WHOLE_LOG, "--io-threads", "1", witnesses=1) as members:
         writes = [["SET", "k", b"v" * entry_mb * MB]] * 3
         expect(pipeline(Connection(members.leader()), writes), ["+OK"] * 3, "all are accepted")
         index = int(Connection(members.leader()).info("raft_current_index"))

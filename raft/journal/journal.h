@@ -202,8 +202,9 @@ uint64_t journal_last_index(const struct journal *journal); /* written or queued
 uint64_t journal_log_bytes(const struct journal *journal);
 /* Bytes of the log after this index, rounded up by at most LOG_SHAPE_POINT_BYTES and one entry. */
 uint64_t journal_bytes_after(const struct journal *journal, uint64_t index);
-/* The first segment that a restart needs if a snapshot ends at this index; 0: it has no file. */
-uint64_t journal_needed_segment(const struct journal *journal, uint64_t index);
+/* The first segment, from this sequence number on, whose file a restart needs if a snapshot ends at
+ * this index; 0: none. */
+uint64_t journal_needed_segment(const struct journal *journal, uint64_t index, uint64_t sequence);
 /* Bytes queued or in flight. The core sees to it that they do not become too many: what it commits
  * waits for them then. */
 uint64_t journal_queued_bytes(const struct journal *journal);

@@ -84,10 +84,14 @@ static uint32_t last_start(const struct journal *journal, uint64_t index) {
     return start;
 }
 
-uint64_t journal_needed_segment(const struct journal *journal, uint64_t index) {
+uint64_t journal_needed_segment(const struct journal *journal, uint64_t index, uint64_t sequence) {
     if (journal->state != JOURNAL_READY) return 0;
-    const struct journal_segment *segment = &journal->segments[last_start(journal, index)];
-    return segment->exists && !segment->is_void ? segment->sequence : 0;
+    for (uint32_t i = last_start(journal, index); i <= journal->writer.segment; i++) {
+        const struct journal_segment *segment = &journal->segments[i];
+        if (segment->exists && !segment->is_void && segment->sequence >= sequence)
+            return segment->sequence;
+    }
+    return 0;
 }
 
 bool journal_can_compact(const struct journal *journal, uint64_t index) {

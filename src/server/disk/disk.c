@@ -177,21 +177,32 @@ bool disk_files_are_deleted(const struct disk *disk) {
     return atomic_load(&disk->files_are_deleted);
 }
 
+/* Among those before the one in use; 0: none. */
+static uint64_t find_missing_segment(const struct disk *disk) {
+    uint64_t sequence = atomic_load(&disk->needed_segment);
+    for (; sequence != 0 && sequence < atomic_load(&disk->watched_segment); sequence++) {
+        char name[DISK_NAME_SIZE];
+        segment_name(name, sequence);
+        if (is_missing(disk, name)) return sequence;
+    }
+    return 0;
+}
+
 void disk_check_files(struct disk *disk) {
     uint32_t count = atomic_load(&disk->snapshot_count);
     bool lacks = atomic_load(&disk->watches_files) && is_missing(disk, SNAPSHOT_NAME);
-    uint64_t sequence = atomic_load(&disk->needed_segment);
-    char name[DISK_NAME_SIZE];
-    segment_name(name, sequence);
-    bool lacks_segment = sequence != 0 && is_missing(disk, name);
+    uint64_t sequence = find_missing_segment(disk);
     bool is_deleted = disk_find_deleted_files(disk);
     atomic_store(&disk->missing_snapshot, lacks && !is_deleted ? count + 1 : 0);
-    atomic_store(&disk->missing_segment, lacks_segment && !is_deleted ? sequence : 0);
+    atomic_store(&disk->missing_segment, is_deleted ? 0 : sequence);
 }
 
-bool disk_lacks_segment(struct disk *disk, uint64_t sequence) {
+uint64_t disk_missing_segment(const struct disk *disk) {
+    return atomic_load(&disk->missing_segment);
+}
+
+void disk_check_segments_from(struct disk *disk, uint64_t sequence) {
     atomic_store(&disk->needed_segment, sequence);
-    return sequence != 0 && atomic_load(&disk->missing_segment) == sequence;
 }
 
 bool disk_lacks_snapshot(const struct disk *disk) {

@@ -81,12 +81,14 @@ void disk_watch_files(struct disk *disk);
 bool disk_files_are_deleted(const struct disk *disk);
 /* Makes that check on the calling thread, which it may block. */
 bool disk_find_deleted_files(struct disk *disk);
-/* The same, and it looks for the next two files, as the periodic check does. */
+/* The same, and it looks for the snapshot and older log files, as the periodic check does. */
 void disk_check_files(struct disk *disk);
 /* Whether the snapshot was missing then, and has not been written since. */
 bool disk_lacks_snapshot(const struct disk *disk);
-/* Whether this older log file was missing then. It is the one that is checked from now on. */
-bool disk_lacks_segment(struct disk *disk, uint64_t sequence);
+/* The first older log file that was missing then; 0: none. This node may have removed it itself. */
+uint64_t disk_missing_segment(const struct disk *disk);
+/* Later checks begin with this log file; 0: they look for none. */
+void disk_check_segments_from(struct disk *disk, uint64_t sequence);
 
 /* Whether a CREATE may take seconds so that appends hardly notice it. Initially it may not. The
  * change also affects a CREATE that is running. */

@@ -58,7 +58,9 @@ bool final_dump_tend(struct final_dump *dump, struct server *server) {
     if (!can_save(server->replica) || now_us - dump->active_us > idle_limit_us)
         return fail(dump, server);
     saver_hurry(server->saver);
-    if (dump->saves_finished != 0 || saver_is_saving(server->saver)) return false;
+    if (dump->saves_finished != 0 || saver_is_saving(server->saver) ||
+        saver_replace_incomplete_log(server->saver))
+        return false;
     if (is_current(server)) return true;
     dump->saves_finished = figures->saves_finished + 1;
     saver_save(server->saver, false);

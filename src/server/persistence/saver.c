@@ -610,13 +610,15 @@ static bool lacks_segment(struct server *server) {
     if (replica_state(server->replica) != REPLICA_RUNNING || config_is_memory_only(&server->config))
         return false;
     uint64_t index = replica_snapshot_status(server->replica).position.index;
-    return disk_lacks_segment(server->disk,
-                              journal_needed_segment(replica_journal(server->replica), index));
+    uint64_t missing = disk_missing_segment(server->disk);
+    uint64_t needed = journal_needed_segment(replica_journal(server->replica), index, missing);
+    disk_check_segments_from(server->disk, needed);
+    return missing != 0 && missing == needed;
 }
 
 bool saver_lacks_file(const struct saver *saver) {
     struct server *server = saver->server;
-    return lacks_segment(server) ||
+    return lacks_segment(server) || (saver->lacks_file && replica_is_erasing(server->replica)) ||
            (disk_lacks_snapshot(server->disk) && replica_snapshot_status(server->replica).size > 0);
 }
 
@@ -632,6 +634,11 @@ static void replace_deleted_file(struct saver *saver) {
     replica_snapshots_want_after_load(server->replica);
     /* The remaining log files may have gaps, or begin within an entry. This replaces them all. */
     if (lacks_segment(server)) replica_erase(server->replica);
+}
+
+bool saver_replace_incomplete_log(struct saver *saver) {
+    replace_deleted_file(saver);
+    return saver->lacks_file && replica_is_erasing(saver->server->replica);
 }
 
 void saver_inherit_points(struct saver *saver) {

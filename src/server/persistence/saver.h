@@ -25,6 +25,8 @@ struct backup_files *saver_backup_files(const struct saver *saver);
 void saver_cron(struct saver *saver, uint64_t flushes /* calls of FLUSHALL so far */);
 /* Whether the snapshot, or the oldest log file that a restart needs, was found deleted. */
 bool saver_lacks_file(const struct saver *saver);
+/* Begins to replace a log from which a file was deleted. True until that has ended. */
+bool saver_replace_incomplete_log(struct saver *saver);
 /* A snapshot or a save is wanted or under way. */
 bool saver_is_busy(const struct saver *saver);
 

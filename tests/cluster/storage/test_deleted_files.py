@@ -199,13 +199,17 @@ def test_shutdown_replaces_a_deleted_snapshot():
         expect(node.do("GET", "a"), "1", "the value after the restart")
 
 
-@pytest.mark.parametrize("stops", [True, pytest.param(False, marks=pytest.mark.long)], ids=["shutdown", "kill"])
-def test_snapshot_replaces_deleted_older_log_files(stops):
+@pytest.mark.parametrize("stops, files", [
+    pytest.param(True, "log-0000000002", id="shutdown-middle"),
+    pytest.param(True, "log-0000000001", id="shutdown-oldest", marks=pytest.mark.long),
+    pytest.param(False, "log-0000000002", id="kill-middle", marks=pytest.mark.long),
+    pytest.param(False, "log-000000000[13]", id="kill-gaps", marks=pytest.mark.long)])
+def test_snapshot_replaces_deleted_older_log_files(stops, files):
     with nodes.Cluster(build.SERVER, 1) as (node,):
         expect(node.do("SET", "a", "1"), "+OK", "SET")
         for _ in range(4):
             node.do("SET", "filler", "x" * 3_000_000)
-        delete(node, "log-0000000001" if stops else "log-000000000[13]")
+        delete(node, files)
         if stops:
             expect(stop(node), 0, "the exit status")
         else:

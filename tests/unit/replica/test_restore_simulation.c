@@ -516,7 +516,8 @@ Test(restore_simulation, shows_old_data_new_data_or_an_error) {
     cr_expect(seen.installs > 0 && seen.full_disks > 0);
     cr_expect(seen.witness_leads > 0, "no witness led during a restore");
     cr_expect(seen.blackouts > 0, "no power loss of all nodes during a load");
-    for (enum restore_phase phase = 0; phase < RESTORE_PHASES; phase++)
+    /* The later phases exist only in a restore of several shards. */
+    for (enum restore_phase phase = 0; phase <= RESTORE_LOADING; phase++)
         cr_expect(seen.kills[phase] > 0, "no crash in the state %s", restore_phase_name(phase));
     for (enum restore_result result = 0; result < RESTORE_DISCARDED; result++)
         cr_expect(seen.results[result] > 0, "no result %s", restore_result_name(result));

@@ -23,7 +23,7 @@ void saver_tend(struct saver *saver, enum error obstacle);
 struct backup_files *saver_backup_files(const struct saver *saver);
 /* Once a cron call: the save directive's points. */
 void saver_cron(struct saver *saver, uint64_t flushes /* calls of FLUSHALL so far */);
-/* Whether the snapshot, or the oldest log file that a restart needs, was found deleted. */
+/* Whether the snapshot, or a log file that a restart needs, was deleted and is not replaced yet. */
 bool saver_lacks_file(const struct saver *saver);
 /* Begins to replace a log from which a file was deleted. True until that has ended. */
 bool saver_replace_incomplete_log(struct saver *saver);

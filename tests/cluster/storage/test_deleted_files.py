@@ -233,3 +233,24 @@ def test_ordinary_changes_of_the_directory_are_no_deletion():
         os.rename(moved, node.directory)
         check(REPLACEMENT not in node.log(), "no file is reported as missing")
         expect(stop(node), 0, "the exit status")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("has_quorum", [True, False], ids=["quorum", "no_quorum"])
+def test_shutdown_of_a_member_with_a_gap_in_its_log(has_quorum):
+    """Replacing the log needs a leader, but a snapshot does not."""
+    with nodes.Cluster(build.SERVER, 3) as members:
+        node = members.leader()
+        others = [] if has_quorum else [each for each in members if each is not node]
+        expect(node.do("SET", "a", "1"), "+OK", "SET")
+        for _ in range(4):
+            node.do("SET", "filler", "x" * 3_000_000)
+        for other in others:
+            other.kill()
+        delete(node, "log-0000000002")
+        expect(stop(node), 0, "the exit status")
+        check(pathlib.Path(node.directory, "snapshot.rdb").exists(), "the node has a snapshot")
+        for each in (node, *others):
+            each.start()
+        nodes.wait_until_served(members)
+        expect(node.do("GET", "a"), "1", "the value after the restart")

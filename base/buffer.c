@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/mapping.h"
+#include "base/allocation/mapping.h"
 #include "base/memory.h"
 
 static const size_t buffer_first_capacity = 64, buffer_large_capacity = 1 << 20;

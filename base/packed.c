@@ -17,9 +17,9 @@
  * the allocation is a function of the size (capacity_for) and so needs no field. */
 #include "base/packed.h"
 
+#include "base/allocation/memory_sized.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "base/memory_sized.h"
 
 struct packed {
     uint32_t size;

@@ -14,9 +14,9 @@
  * is none: behind the last entry, or in front of the first. */
 #pragma once
 
+#include "base/allocation/defragment_step.h"
 #include "base/buffer.h"
 #include "base/bytes.h"
-#include "base/defragment_step.h"
 #include "base/number.h"
 
 struct packed; /* Opaque: its layout stands in packed.c. */

@@ -7,8 +7,8 @@
  * Counts are in elements; one layout, a constant of the user, goes with each array. */
 #pragma once
 
+#include "base/allocation/defragment_step.h"
 #include "base/bytes.h"
-#include "base/defragment_step.h"
 
 struct segments_layout {
     uint32_t element_size; /* bytes */

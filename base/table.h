@@ -17,8 +17,8 @@
  * until the next change. */
 #pragma once
 
+#include "base/allocation/defragment_step.h"
 #include "base/bytes.h"
-#include "base/defragment_step.h"
 
 struct table; /* Opaque; about 64 bytes plus segments that grow with the number of entries. */
 

@@ -5,8 +5,8 @@
  * whatever they hold. */
 #include "src/lua/vm/engine_internal.h"
 
+#include "base/allocation/region.h"
 #include "base/memory.h"
-#include "base/region.h"
 #include "src/lua/vm/library.h"
 #include "storages/core/keyspace/storages.h"
 

@@ -3,7 +3,7 @@
  * Only addresses change. Each node therefore does this on its own, also while a view is open. */
 #pragma once
 
-#include "base/defragment_step.h"
+#include "base/allocation/defragment_step.h"
 #include "storages/core/keyspace/storages.h"
 
 /* A zeroed one begins a pass. Like SCAN, it reaches every key that stays in its database. */

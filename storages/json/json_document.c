@@ -1,9 +1,9 @@
 /* json_document.c: see json_document.h. */
 #include "storages/json/json_document.h"
 
+#include "base/allocation/memory_sized.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "base/memory_sized.h"
 #include "base/prefetch.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/json/json_parse.h"

@@ -4,8 +4,8 @@
  * A member takes about ten bytes. */
 #pragma once
 
+#include "base/allocation/defragment_step.h"
 #include "base/bytes.h"
-#include "base/defragment_step.h"
 
 struct json_names;
 

@@ -5,8 +5,8 @@
  * itself stays put, so its item and an open snapshot keep valid pointers. */
 #pragma once
 
+#include "base/allocation/memory_sized.h"
 #include "base/memory.h"
-#include "base/memory_sized.h"
 #include "storages/core/keyspace/field_schedule.h"
 #include "storages/core/structures/deadline_tree.h"
 #include "storages/core/structures/field_names.h"

@@ -13,9 +13,9 @@
  * transaction that only removes members, which a full node does not refuse. */
 #include "storages/set/packed_set.h"
 
+#include "base/allocation/memory_sized.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "base/memory_sized.h"
 
 struct packed_set {
     uint16_t span, hole_count, note_count;

@@ -7,8 +7,8 @@
  * take the address of the owner's pointer, because the set may move. */
 #pragma once
 
+#include "base/allocation/defragment_step.h"
 #include "base/bytes.h"
-#include "base/defragment_step.h"
 
 struct packed_set; /* Opaque: its layout is in packed_set.c. */
 

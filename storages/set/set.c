@@ -2,10 +2,10 @@
  * canonical form of one, so "07" is no member of {7}. */
 #include "storages/set/set.h"
 
+#include "base/allocation/memory_sized.h"
 #include "base/hash.h"
 #include "base/integers.h"
 #include "base/memory.h"
-#include "base/memory_sized.h"
 #include "base/table.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/storages.h"

@@ -10,8 +10,8 @@
  * members. Scores are never NaN; -0 and 0 are equal. */
 #pragma once
 
+#include "base/allocation/defragment_step.h"
 #include "base/bytes.h"
-#include "base/defragment_step.h"
 
 /* One member of a sorted set: one allocation of its owner's. */
 struct score_member {

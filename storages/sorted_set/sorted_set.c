@@ -5,9 +5,9 @@
 
 #include <stdio.h>
 
+#include "base/allocation/memory_sized.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "base/memory_sized.h"
 #include "base/packed.h"
 #include "base/prefetch.h"
 #include "base/table.h"

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "base/defragment_step.h"
+#include "base/allocation/defragment_step.h"
 #include "base/memory.h"
 
 enum { NODE_BYTES = 1024, FIRST_RECORDS = 1, HEIGHT_MAX = 16 };

@@ -4,7 +4,7 @@
  * and digests may depend on them. A function that takes `work` adds its units there (work.h). */
 #pragma once
 
-#include "base/defragment_step.h"
+#include "base/allocation/defragment_step.h"
 #include "storages/core/structures/block_view.h"
 #include "storages/time_series/sample_block.h"
 

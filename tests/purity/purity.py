@@ -42,8 +42,8 @@ PURE_HEADERS = set(
 PURE_HEADERS_OF = {
     "base/crc64.c": {"arm_neon.h", "sys/auxv.h"},
     "base/memory.c": {"malloc.h", "jemalloc/jemalloc.h"},
-    "base/mapping.c": {"sys/mman.h"},
-    "base/region.c": {"sys/mman.h"},
+    "base/allocation/mapping.c": {"sys/mman.h"},
+    "base/allocation/region.c": {"sys/mman.h"},
     "storages/search/index/text.c": {"libstemmer.h", "utf8proc.h"},
 }
 # What a whole folder may have besides.
@@ -71,8 +71,8 @@ PURE_FUNCTIONS_OF = {
     ),
     # What the processor can do: the sum is the same either way.
     "base/crc64.c": {"__cpu_model", "getauxval"},
-    "base/mapping.c": set("mmap mmap64 mremap munmap".split()),
-    "base/region.c": set("mmap mmap64 munmap mprotect madvise".split()),
+    "base/allocation/mapping.c": set("mmap mmap64 mremap munmap".split()),
+    "base/allocation/region.c": set("mmap mmap64 munmap mprotect madvise".split()),
     "src/replica/memory/control.c": {"__udivti3"},  # the compiler's division of 128-bit integers
     # Their order is total: no two sources compare as equal, nor two keys. sort.h asks for that.
     "base/sort.c": {"qsort"},

@@ -2,7 +2,7 @@
  *
  * Tests of the libraries link their own versions of the library_* functions instead of this file
  * (tests/unit/lua_libraries/lua_box.c). */
-#include "base/region.h"
+#include "base/allocation/region.h"
 #include "src/lua/vm/engine_internal.h"
 #include "src/lua/vm/library.h"
 

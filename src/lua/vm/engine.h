@@ -11,7 +11,7 @@
  * What programs find and what it costs belongs to a level (storages.h), so that nodes of two
  * versions come to the same.
  *
- * Pure but for the region's memory (base/region.h). */
+ * Pure but for the region's memory (base/allocation/region.h). */
 #pragma once
 
 #include "base/sha1.h"

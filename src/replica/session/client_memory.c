@@ -2,8 +2,8 @@
  * the largest one first, because one PUBLISH can evict thousands. */
 #include "src/replica/session/client_memory.h"
 
+#include "base/allocation/mapping.h"
 #include "base/chunk.h"
-#include "base/mapping.h"
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/session/arrival.h"

@@ -4,8 +4,8 @@
 #ifdef HAMOK_JEMALLOC
 #include <jemalloc/jemalloc.h>
 
+#include "base/allocation/memory_sized.h"
 #include "base/bytes.h"
-#include "base/memory_sized.h"
 #include "src/server/os/slabs.h"
 
 /* The name of one of jemalloc's controls, translated to a number for each of its parts. */

@@ -1,7 +1,7 @@
 /* fragmentation.h: the free blocks in partly used slabs, both jemalloc's and ours (slabs.h).
  *
- * With jemalloc, this module also replaces memory_defragment() of base/memory_sized.h. Call
- * everything on the thread that allocates the data. */
+ * With jemalloc, this module also replaces memory_defragment() of base/allocation/memory_sized.h.
+ * Call everything on the thread that allocates the data. */
 #pragma once
 
 #include <stdint.h>

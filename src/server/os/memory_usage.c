@@ -7,8 +7,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/allocation/mapping.h"
 #include "base/chunk.h"
-#include "base/mapping.h"
 #include "base/memory.h"
 
 static _Atomic int64_t chunk_bytes, reserved_bytes, mapped_bytes;

@@ -4,9 +4,9 @@
 
 #include <pthread.h>
 
+#include "base/allocation/memory_sized.h"
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "base/memory_sized.h"
 
 enum { STEP_MIN = 4, NO_BLOCK = UINT16_MAX, CAPACITY_MASK = 0xfff, NUMBER_MASK = 15 };
 _Static_assert(SLAB_RUN_LENGTH - 1 <= NUMBER_MASK, "the numbers fit");

@@ -1,4 +1,4 @@
-/* slabs.h: the server's implementation of the functions in base/memory_sized.h.
+/* slabs.h: the server's implementation of the functions in base/allocation/memory_sized.h.
  *
  * jemalloc rounds a block up to a multiple of 16 bytes, and above 128 bytes by up to a quarter.
  * That is much of the memory of a small key. Here, blocks of up to SLAB_BLOCK_MAX bytes are rounded
@@ -10,7 +10,7 @@
 
 #include <stdint.h>
 
-#include "base/allocator_page.h"
+#include "base/allocation/allocator_page.h"
 
 /* jemalloc would add a page of padding to a run of four pages or more, and to any that is aligned
  * to more than a page. It has 128 bytes of metadata for each run, and gives each its own pages, so

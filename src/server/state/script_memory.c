@@ -1,7 +1,7 @@
 /* script_memory.c: see script_memory.h. */
 #include "src/server/state/script_memory.h"
 
-#include "base/region.h"
+#include "base/allocation/region.h"
 #include "src/lua/probe.h"
 #include "src/lua/vm/engine.h"
 

@@ -1,9 +1,9 @@
 /* item.c: building and reshaping items. All offsets come from item_key_offset(). */
 #include "storages/core/keyspace/item.h"
 
+#include "base/allocation/memory_sized.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "base/memory_sized.h"
 #include "base/number.h"
 
 static bool is_external(unsigned flags) {

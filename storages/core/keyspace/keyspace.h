@@ -12,7 +12,7 @@
  * rolling digest (SAFETY 23). */
 #pragma once
 
-#include "base/defragment_step.h"
+#include "base/allocation/defragment_step.h"
 #include "storages/core/command/command.h"
 #include "storages/core/command/levels.h"
 #include "storages/core/structures/content_digest.h"

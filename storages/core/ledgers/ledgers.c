@@ -1,8 +1,8 @@
 /* ledgers.c: see ledgers.h. */
 #include "storages/core/ledgers/ledgers.h"
 
+#include "base/allocation/mapping.h"
 #include "base/hash.h"
-#include "base/mapping.h"
 #include "base/memory.h"
 #include "base/table.h"
 #include "storages/core/cluster/wire.h"

@@ -127,7 +127,7 @@ void storages_flush_scripts(struct storages *storages);
 /* For files: notes nothing in the rolling digest. False: it is there already. */
 bool storages_load_script(struct storages *storages, struct bytes text, bool is_evictable);
 
-/* Address space for programs (base/region.h), lent by the node: NULL until it is set. */
+/* Address space for programs (base/allocation/region.h), lent by the node: NULL until it is set. */
 void *storages_region(const struct storages *storages);
 void storages_lend_region(struct storages *storages, void *region);
 /* Zeroed until it is set. */

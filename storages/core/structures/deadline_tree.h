@@ -9,8 +9,8 @@
  */
 #pragma once
 
+#include "base/allocation/defragment_step.h"
 #include "base/bytes.h"
-#include "base/defragment_step.h"
 
 struct deadline_subtree {
     void *node;           /* NULL if it has no deadlines */

@@ -8,8 +8,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/allocation/mapping.h"
 #include "base/buffer.h"
-#include "base/mapping.h"
 
 enum { GROWTH_WATCH_STEP_BYTES = 1 << 20 };
 

@@ -1,7 +1,7 @@
 /* sized_entries.c: see sized_entries.h. */
 #include "storages/core/structures/sized_entries.h"
 
-#include "base/memory_sized.h"
+#include "base/allocation/memory_sized.h"
 #include "base/prefetch.h"
 #include "storages/core/structures/value_view.h"
 

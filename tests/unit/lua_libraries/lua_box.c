@@ -5,8 +5,8 @@
 #include <setjmp.h>
 #include <stdio.h>
 
+#include "base/allocation/region.h"
 #include "base/memory.h"
-#include "base/region.h"
 #include "src/lua/vm/heap.h"
 #include "src/lua/vm/library.h"
 #include "storages/core/keyspace/storages.h"

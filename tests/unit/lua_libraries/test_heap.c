@@ -5,9 +5,9 @@
 #include <criterion/criterion.h>
 #include <sys/resource.h>
 
+#include "base/allocation/region.h"
 #include "base/memory.h"
 #include "base/random.h"
-#include "base/region.h"
 
 enum { REACH = 1 << 24, BLOCKS = 300, STEPS = 20000 };
 

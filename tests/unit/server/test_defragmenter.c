@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "base/allocator_page.h"
+#include "base/allocation/allocator_page.h"
 #include "base/memory.h"
 #include "base/random.h"
 #include "src/server/os/fragmentation.h"

@@ -3,8 +3,8 @@
 #include <malloc.h>
 #include <pthread.h>
 
+#include "base/allocation/memory_sized.h"
 #include "base/bytes.h"
-#include "base/memory_sized.h"
 #include "base/random.h"
 #include "src/server/os/slabs.h"
 

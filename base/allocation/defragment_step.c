@@ -1,9 +1,9 @@
 /* defragment_step.c: see defragment_step.h. */
-#include "base/defragment_step.h"
+#include "base/allocation/defragment_step.h"
 
-#include "base/allocator_page.h"
+#include "base/allocation/allocator_page.h"
+#include "base/allocation/memory_sized.h"
 #include "base/memory.h"
-#include "base/memory_sized.h"
 
 enum {
     MOVED_SIZE_MAX = ALLOCATOR_PAGE / 2 * 7, /* Larger blocks have pages of their own. */

@@ -1,5 +1,5 @@
 /* region.c: twice the room is reserved, and what lies around the aligned part is given back. */
-#include "base/region.h"
+#include "base/allocation/region.h"
 
 #include <sys/mman.h>
 

@@ -1,6 +1,6 @@
 /* memory_sized.c: the default implementation. Its symbols are weak, so that the server can replace
  * them. */
-#include "base/memory_sized.h"
+#include "base/allocation/memory_sized.h"
 
 #include <string.h>
 

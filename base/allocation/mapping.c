@@ -1,5 +1,5 @@
 /* mapping.c: see mapping.h. The sanitizers do not follow mremap(), so they get ordinary blocks. */
-#include "base/mapping.h"
+#include "base/allocation/mapping.h"
 
 #include <sys/mman.h>
 

@@ -47,7 +47,10 @@ static uint32_t array_set_count(struct block_array *array, uint32_t count) {
     array->count = count;
     while (block_count(array) > blocks)
         release_last_block(array);
-    if (count == 0) return 0;
+    if (count == 0) {
+        buffer_clear(&array->blocks);
+        return 0;
+    }
     if (block_count(array) < blocks) {
         buffer_append(&array->blocks, &(char *){NULL}, sizeof(char *));
         array->last_capacity = 0;

@@ -7,6 +7,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 enum { BODY_MAX = 8192 };
 
+static void look_at_mismatch(const struct hello *hello) {
+    char text[HANDSHAKE_REFUSAL_SIZE];
+    handshake_describe_mismatch(hello, HANDSHAKE_DIALLER, PEER_PROTOCOL_NEWEST, text);
+    CHECK(strlen(text) < sizeof(text) - 1); /* It is not truncated. */
+    CHECK(!handshake_scripts_differ(hello, hello->probes, PEER_PROTOCOL_NEWEST));
+}
+
 static void look_at_hello(struct bytes body) {
     struct hello hello, again;
     if (handshake_take_hello(body, &hello) != ERROR_NONE) return;
@@ -23,6 +30,7 @@ static void look_at_hello(struct bytes body) {
           (version >= hello.version && version <= hello.newest && version <= PEER_PROTOCOL_NEWEST));
     version = handshake_version(&hello, HANDSHAKE_ACCEPTOR, PEER_PROTOCOL_NEWEST);
     CHECK(version == 0 || version == hello.version);
+    look_at_mismatch(&hello);
     struct handshake_terms terms = {.secret = BYTES("secret"),
                                     .dialler_nonce = hello.nonce,
                                     .acceptor_nonce = hello.node,
@@ -52,8 +60,9 @@ static void look_at_refusal(struct bytes text) {
         CHECK(bytes_equal(buffer_bytes(&out), text));
         out.size = 0;
     }
-    handshake_put_refusal(text, &out);
-    for (size_t i = 0; i < out.size; i++)
+    handshake_describe_refusal(text, &out);
+    CHECK(out.data[out.size - 1] == '\0');
+    for (size_t i = 0; i < out.size - 1; i++)
         CHECK((unsigned char)out.data[i] >= ' ' && out.data[i] != 0x7f);
     buffer_clear(&out);
 }

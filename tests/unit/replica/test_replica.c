@@ -537,8 +537,9 @@ Test(replica, where_no_disk_has_room_clients_of_all_nodes_are_told) {
     replica_box_clear(&box);
 }
 
-/* Sealed for a leader that died; the next one has no room for it, and then it has. */
-Test(replica, what_is_sealed_when_a_full_node_comes_to_lead_waits_for_room) {
+/* Two writes are sealed for a leader that dies. The next leader has no room for them at first.
+ * Returns how many of them were executed. */
+static int lead_with_a_full_disk(uint64_t cut_after_us) {
     struct replica_box box;
     uint32_t leader = replica_box_begin(&box, 3);
     uint32_t others[] = {leader % 3 + 1, (leader + 1) % 3 + 1};
@@ -548,6 +549,7 @@ Test(replica, what_is_sealed_when_a_full_node_comes_to_lead_waits_for_room) {
         set_full(&box, others[i], true);
         fill_disk(&box, clients[i], others[i]);
     }
+    replica_box_run(&box, cut_after_us);
     box.cut[leader] = true;
     for (int i = 0; i < 2; i++)
         box_client_send(&box, clients[i], "INCR x\r\n");
@@ -559,12 +561,31 @@ Test(replica, what_is_sealed_when_a_full_node_comes_to_lead_waits_for_room) {
     replica_box_run(&box, 100 * 1000);
     for (int i = 0; i < 2; i++)
         set_full(&box, others[i], false);
-    bool is_first = next == others[0];
-    cr_expect(box_client_expect(&box, clients[is_first ? 0 : 1], ":1\r\n"), "the leader's own");
-    cr_expect(box_client_expect(&box, clients[is_first ? 1 : 0], ":2\r\n"));
+    replica_box_run(&box, 2 * 1000 * 1000);
+    static const char *const counts[] = {":1\r\n", ":2\r\n", ":3\r\n"};
+    int executed = 0;
+    for (int i = 0; i < 2; i++) {
+        struct box_client *client = clients[next == others[0] ? i : 1 - i]; /* the leader's first */
+        if (is_refused_for_room(client))
+            client->replies.size = 0;
+        else
+            cr_expect(box_client_expect(&box, client, counts[executed++]));
+    }
+    box_client_send(&box, clients[0], "INCR x\r\n");
+    cr_expect(box_client_expect(&box, clients[0], counts[executed]), "a refusal is final");
     for (int i = 0; i < 2; i++)
         box_client_close(&box, clients[i]);
     replica_box_clear(&box);
+    return executed;
+}
+
+/* The journal looks for room once a second. The writes are refused if the leader finds first that
+ * no voter has room, so the test tries four points within that second. */
+Test(replica, what_is_sealed_when_a_full_node_comes_to_lead_waits_for_room) {
+    bool have_waited = false;
+    for (uint64_t quarter = 0; quarter < 4; quarter++)
+        if (lead_with_a_full_disk(quarter * 250 * 1000) == 2) have_waited = true;
+    cr_expect(have_waited);
 }
 
 /* It was sealed for a leader with room, which died: nobody else has any, whoever leads. */

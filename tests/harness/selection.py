@@ -13,8 +13,7 @@ LONG_TIMEOUT_SECONDS = 1800
 COSTLY = ("cluster/admin/", "cluster/commands/test_corpus.py", "cluster/consensus/test_slow_commands.py",
           "cluster/libraries/", "cluster/memory/", "cluster/modules/test_vector_set_limits.py", "cluster/replication/",
           "cluster/shards/test_rebalance.py", "compare/test_admin.py", "containers/test_compose.py",
-          "containers/test_kubernetes.py", "package/", "purity/test_mutate.py",
-          "purity/test_sources.py::test_unreached", "torture/", "versions/test_stored.py")
+          "containers/test_kubernetes.py", "package/", "purity/test_mutate.py", "torture/", "versions/test_stored.py")
 
 
 def pytest_sessionstart(session):

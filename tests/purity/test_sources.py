@@ -128,7 +128,6 @@ def test_format_all():
 
 
 @pytest.mark.long
-@pytest.mark.starts_first
 def test_unreached_code_is_explained():
     expect_success(build.ROOT / "scripts/coverage")
 

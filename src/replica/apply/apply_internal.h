@@ -114,10 +114,8 @@ bool apply_begin_position(struct apply *apply, const struct command_record *reco
                           struct session *session, struct reply *reply) MUST_USE;
 /* The current unit's reply is complete. */
 void apply_keep_reply(struct apply *apply);
-/* These require apply->ledger. */
+/* Requires apply->ledger. */
 void apply_end_position(struct apply *apply);
-/* A part of the transaction's reply exists only on its client's node, which is another one. */
-void apply_lose_reply(struct apply *apply);
 
 /* Sends the published messages, notifications and replies to blocked clients. */
 static inline void apply_deliver(struct apply *apply) {

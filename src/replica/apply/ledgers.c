@@ -325,8 +325,3 @@ void apply_end_position(struct apply *apply) {
     apply_keep_reply(apply);
     apply->ledger = NULL;
 }
-
-void apply_lose_reply(struct apply *apply) {
-    kept_replies_lose(apply->ledger);
-    apply->transaction.reply.out = NULL;
-}

@@ -74,6 +74,13 @@ static void plan_subscriptions(struct apply *apply, const struct command *comman
     session_plan(apply->replica, apply->transaction.session, &request);
 }
 
+/* In place of a reply that exists only on the node of an agent's client. The transaction's other
+ * replies are still kept, because they may hold popped elements. */
+static void keep_unknown(struct apply *apply) {
+    reply_error(&apply->transaction.reply,
+                "UNKNOWN The agent has lost the only node that had this reply");
+}
+
 static const struct command *take_command(struct apply *apply,
                                           const struct command_record *record) {
     const struct apply_transaction *transaction = &apply->transaction;
@@ -85,7 +92,10 @@ static const struct command *take_command(struct apply *apply,
     /* A read runs only where its reply is needed. */
     if (command->place == COMMAND_LOG || has_client || apply->remote != NULL) return command;
     if (LIKELY(apply->ledger == NULL)) return NULL;
-    if (command->flags & (COMMAND_READS_INDEX | COMMAND_MAY_BE_DEFERRED)) apply_lose_reply(apply);
+    if (command->flags & (COMMAND_READS_INDEX | COMMAND_MAY_BE_DEFERRED)) {
+        keep_unknown(apply);
+        return NULL;
+    }
     return reply_is_discarded(&transaction->reply) ? NULL : command;
 }
 
@@ -122,7 +132,7 @@ const struct command *transaction_take(struct apply *apply, const struct command
         else if (apply->remote != NULL)
             apply_remote_cut_reply(apply);
         else if (apply->ledger != NULL)
-            apply_lose_reply(apply);
+            keep_unknown(apply);
         return NULL;
     case RECORD_LITERAL:
         copy_literal(&transaction->reply, record);

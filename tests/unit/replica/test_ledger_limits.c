@@ -171,13 +171,27 @@ Test(ledger_limits, a_subscriber_that_switches_users_passes_its_ledger_to_the_ne
                           BYTES("*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nm\r\n")));
 }
 
-Test(ledger_limits, only_its_own_node_has_the_reply_of_a_transaction_with_a_local_command) {
-    const char *commands = "MULTI\r\nINCR n\r\nLOCAL\r\nEXEC\r\n";
-    cr_assert(bytes_equal(next_round(commands).replies,
-                          BYTES("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n+OK\r\n")));
+#define POPPED "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n$3\r\njob\r\n"
+
+static void expect_pop_after_move(const char *commands, struct bytes first_replies) {
+    ask("RPUSH q job next\r\n", ":2\r\n");
+    cr_assert(bytes_equal(next_round(commands).replies, first_replies));
     move_to(second);
-    cr_expect(repeat_round(commands).flags & AGENT_NOT_KEPT);
-    ask("GET n\r\n", "$1\r\n1\r\n");
+    cr_expect(bytes_equal(
+        repeat_round(commands).replies,
+        BYTES(POPPED "-UNKNOWN The agent has lost the only node that had this reply\r\n:1\r\n")));
+    ask("LLEN q\r\n", ":1\r\n");
+}
+
+Test(ledger_limits, a_pop_is_kept_beside_a_local_command) {
+    expect_pop_after_move("MULTI\r\nLPOP q\r\nLOCAL\r\nLLEN q\r\nEXEC\r\n",
+                          BYTES(POPPED "+OK\r\n:1\r\n"));
+}
+
+Test(ledger_limits, a_pop_is_kept_beside_a_query) {
+    ask("RAFT SET enabled-modules 31\r\n", "+OK\r\n");
+    expect_pop_after_move("MULTI\r\nLPOP q\r\nVSIM v ELE a\r\nLLEN q\r\nEXEC\r\n",
+                          BYTES(POPPED "*0\r\n:1\r\n"));
 }
 
 #define SCRIPT                                                                                     \

@@ -2,6 +2,8 @@
  * and it ensures that the node has applied the value before it stores it. */
 #include "src/admin/commands/set.h"
 
+#include <strings.h>
+
 #include "base/memory.h"
 #include "src/admin/client/request.h"
 #include "src/admin/commands.h"
@@ -68,6 +70,18 @@ static struct pair read_pair(const char *name, const char *value,
     return pair;
 }
 
+/* The server itself refuses only while an agent's client that has written is connected. */
+static void check_no_agent(const struct target *target, const struct node *node,
+                           const struct pair *pair) {
+    if (strcmp(pair->name, "cluster-enabled") != 0 || strcasecmp(pair->value, "yes") != 0 ||
+        node->is_witness || request_is_in_cluster_mode(target, node))
+        return;
+    struct outcome precheck = request_try(target, node, WORDS("RAFT", "PRECHECK"));
+    if (precheck.error == NULL && strstr(precheck.reply->str, ":kind=agent\r\n") != NULL)
+        fail("connect its applications to the nodes, stop it, and repeat the command",
+             "hamok agent uses %s, and does not work in cluster mode", node->name);
+}
+
 /* Ends the program unless every node can store the values. Returns a question, or "". */
 static const char *check_values(const struct target *target, const struct view *view,
                                 const struct pair *pairs) {
@@ -80,6 +94,7 @@ static const char *check_values(const struct target *target, const struct view *
     for (const struct node *node = view->nodes; node < view->nodes + view->node_count; node++) {
         const struct directive *directives = rewrite_check_node(target, node, items);
         for (size_t i = 0; items[i] != NULL; i++) {
+            check_no_agent(target, node, &pairs[i]);
             if (directives[i].loss[0] == '\0' || is_asked[i]) continue;
             is_asked[i] = true;
             if (strstr(question, directives[i].loss) == NULL)

@@ -93,7 +93,7 @@ def test_restricted_user_moves_between_full_nodes(cluster):
         check(worker.ask("GET jobs").startswith("-NOPERM"), "the user has gained no permission")
 
 
-def test_no_second_shard_while_an_agent_runs():
+def test_no_cluster_mode_while_an_agent_runs():
     """An application with short connections has none open most of the time."""
     members = with_files(1, lines=[f"raft-secret {SECRET}", "requirepass word"]).nodes
     start(members)
@@ -101,8 +101,11 @@ def test_no_second_shard_while_an_agent_runs():
     words = ("shard", "add", f"127.0.0.1:{nodes.free_port([])}", "--yes")
     agent.await_log("Using node")
     refuse(admin, "hamok agent", *words)
+    refuse(admin, "hamok agent", "set", "cluster-enabled", "yes")
+    succeed(admin, "set", "cluster-enabled", "no")
     agent.kill()
     await_fact(lambda: "kind=agent" not in admin.run("cli", "RAFT", "PRECHECK").stdout, "the obstacle ends with it")
+    succeed(admin, "set", "cluster-enabled", "yes")
 
 
 @pytest.mark.long

@@ -8,6 +8,7 @@
 
 #include "src/admin/commands.h"
 #include "src/admin/commands/compare.h"
+#include "src/admin/core/members.h"
 #include "src/admin/core/text.h"
 #include "src/admin/files.h"
 #include "src/admin/move.h"
@@ -139,7 +140,8 @@ static void check_no_new_master(void) {
     struct bytes earlier = record == NULL ? (struct bytes){0} : file_read(record);
     if (earlier.data == NULL) unchecked = " hamok follow left no list of them here";
     for (const struct remote *other; (other = next_replica(&earlier)) != NULL;)
-        if (other->info.size == 0 && !is_listed(&other->endpoint.address))
+        if (other->info.size == 0 && !is_listed(&other->endpoint.address) &&
+            members_find(&move->view, &other->endpoint.address) == NULL)
             unchecked = formatted("%s %s", unchecked, remote_name(other));
     for (const struct remote *other = replicas; other < replicas + replica_count; other++)
         if (copy_relative(move->redis.info, other->info) == RELATIVE_MASTER)

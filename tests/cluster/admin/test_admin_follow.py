@@ -189,6 +189,16 @@ def test_leader_dies_during_the_full_sync(cluster):
     expect(cluster.running()[0].do("DBSIZE"), 200, "the keys")
 
 
+@pytest.mark.long
+@pytest.mark.cluster(nodes=3)
+def test_dead_leader_is_no_former_replica(cluster):
+    redis, admin = start_redis(), Admin.of(cluster)
+    run(admin, 0, "has all data", "follow", url(redis))
+    next(node for node in cluster if b"raft_role:leader" in node.ask("INFO raft")).kill()
+    await_fact(lambda: any(b"raft_role:leader" in node.ask("INFO raft") for node in cluster.running()), "a new leader")
+    check("could not be asked" not in run(admin, 1, "cut-over is complete", "cut-over"), "no write is in doubt")
+
+
 def start_sentinel(master, program):
     path, port = pathlib.Path(scope.directory(), "sentinel.conf"), nodes.free_port([])
     path.write_text(f"bind 127.0.0.1\nport {port}\n" + "sentinel monitor old %s %d 1\n" % master.address

@@ -14,6 +14,7 @@
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/shards/goals.h"
 #include "tests/simulator/shards/limits.h"
+#include "tests/simulator/shards/restores.h"
 #include "tests/simulator/shards/splitting.h"
 #include "tests/simulator/shards/standalone.h"
 
@@ -325,6 +326,10 @@ static bool finish(struct world *world, const struct shard_state *state, struct 
     struct operator_state *own = operator_of(world);
     if (!own->knows_old_jobs) own->last_old_job = state->last_job;
     own->knows_old_jobs = true;
+    /* In a run with restores the operators never stop, and would keep refilling a drained shard. */
+    if (world->coordinator->restores != NULL && restores_are_done(world->coordinator) &&
+        goals_unfinished(world) != NULL)
+        return false;
     struct world *target = other_group(world);
     uint16_t slot = clients_busy_slot(world);
     limits_prefer_slot(world, &slot);

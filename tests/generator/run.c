@@ -7,6 +7,7 @@
 #include "src/server/commands/registry.h"
 #include "storages/core/acl/users.h"
 #include "storages/core/effects/effects.h"
+#include "storages/core/keyspace/allowance.h"
 #include "storages/core/keyspace/state.h"
 #include "storages/core/keyspace/waiters.h"
 #include "storages/core/keyspace/work.h"
@@ -425,8 +426,13 @@ static void send_plans(struct run *run, const struct unit_plan *plans, const uin
     run->sent_count = 0;
 }
 
+static int64_t estimated_growth(struct run *run) {
+    return storages_meter(twins_storages(&run->twins, 1))->growth;
+}
+
 /* The limit rests on estimates; this checks it against the bytes that are really allocated. Data
- * that arrives in the requests is allowed on top, with the overhead of small elements. */
+ * that arrives in the requests is allowed on top, with the overhead of small elements. A script
+ * that has written may exceed the overshoot, so its batch is compared with the estimate alone. */
 static void send_under_maxmemory(struct run *run, const struct unit_plan *plans,
                                  const uint32_t *conditions, uint32_t count) {
     enum { OVERSHOOT = 128 << 10, GRACE = 512 << 10, ESTIMATE_FACTOR = 2, REQUEST_FACTOR = 16 };
@@ -437,12 +443,15 @@ static void send_under_maxmemory(struct run *run, const struct unit_plan *plans,
     record(run, label, (struct bytes){0});
     twins_synchronize(&run->twins);
     int64_t before = (int64_t)twins_data_bytes(&run->twins, run->node);
+    int64_t estimate_before = estimated_growth(run);
     twins_limit_memory(&run->twins, room, OVERSHOOT);
     send_plans(run, plans, conditions, count);
+    int64_t limit = room + OVERSHOOT, estimate = estimated_growth(run) - estimate_before;
+    for (uint32_t i = 0; i < count; i++)
+        if (plans[i].mode == UNIT_SCRIPT && estimate > limit) limit = estimate;
     twins_unlimit_memory(&run->twins);
     int64_t grown = (int64_t)twins_data_bytes(&run->twins, run->node) - before;
-    int64_t allowed =
-        ESTIMATE_FACTOR * (room + OVERSHOOT + GRACE) + REQUEST_FACTOR * (int64_t)run->sent_bytes;
+    int64_t allowed = ESTIMATE_FACTOR * (limit + GRACE) + REQUEST_FACTOR * (int64_t)run->sent_bytes;
     if (grown > allowed)
         fail("the data has grown by %lld bytes under maxmemory; the limit is %lld",
              (long long)grown, (long long)allowed);

@@ -223,6 +223,9 @@ static bool take_count(struct world *world, const struct search_request *request
     if (value->type != REPLY_ARRAY || value->count != 3) return false;
     const struct reply_value *query = &value->elements[1], *exists = &value->elements[2];
     if (is_refused(request, query)) return true;
+    /* Only the node that the agent has left ran the query. */
+    if (world->agents != NULL && dialogue_is_error(query, "UNKNOWN The agent"))
+        return exists->type == REPLY_INTEGER;
     world->result->figures.queries_in_transactions++;
     return query->type == REPLY_ARRAY && query->count > 0 && exists->type == REPLY_INTEGER &&
            query->elements[0].integer == exists->integer;

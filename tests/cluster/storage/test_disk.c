@@ -221,31 +221,39 @@ Test(disk, a_full_follower_holds_nobody_up) {
     cluster_destroy(cluster);
 }
 
+/* Fills the disk, sends an INCR and frees the disk again. False if an append of the node itself,
+ * such as a durable marker, found the disk full first: then the INCR is refused. */
+static bool write_waits_for_room(struct cluster *cluster, redisContext *client) {
+    int filled = node_count_logged(cluster, 0, "No space left"), sent = 0;
+    int freed = node_count_logged(cluster, 0, "Disk space is available again");
+    redisContext *reader = node_connect(cluster, 0);
+    switch_on(cluster, 0, "copying");
+    redisAppendCommand(client, "INCR counter");
+    while (!sent)
+        cr_assert_eq(redisBufferWrite(client, &sent), REDIS_OK);
+    AWAIT(node_count_logged(cluster, 0, "No space left") > filled);
+    cr_expect(is_refused(cluster, 0));
+    cr_expect_eq(ask_integer(reader, "GET counter"), 1, "reads go on");
+    switch_off(cluster, 0, "copying");
+    redisReply *reply = NULL;
+    cr_assert_eq(redisGetReply(client, (void **)&reply), REDIS_OK, "%s", client->errstr);
+    bool has_waited = reply->type == REDIS_REPLY_INTEGER;
+    cr_expect(has_waited ? reply->integer == 2 : strncmp(reply->str, "MISCONF", 7) == 0);
+    freeReplyObject(reply);
+    AWAIT(node_count_logged(cluster, 0, "Disk space is available again") > freed);
+    cr_expect_eq(ask_integer(reader, "GET counter"), 1 + has_waited);
+    redisFree(reader);
+    return has_waited;
+}
+
 /* A file's size is no room of its own there. What was on its way when the disk was full waits, and
  * is answered when there is room; whatever comes later is refused at once. */
 Test(disk, one_that_copies_on_write_is_full_and_not_broken) {
     struct cluster *cluster = create_running(1);
-    redisContext *first = node_connect(cluster, 0), *later = node_connect(cluster, 0);
-    long long appends = node_info(cluster, 0, "raft_log_appends");
+    redisContext *first = node_connect(cluster, 0);
     cr_expect_eq(ask_integer(first, "INCR counter"), 1);
-    /* The durable marker follows. It must not find the disk full before the next command does. */
-    AWAIT(node_info(cluster, 0, "raft_log_appends") >= appends + 2);
-    switch_on(cluster, 0, "copying");
-    redisReply *reply = NULL;
-    int sent = 0;
-    redisAppendCommand(first, "INCR counter");
-    while (!sent)
-        cr_assert_eq(redisBufferWrite(first, &sent), REDIS_OK);
-    node_await_log(cluster, 0, "No space left");
-    cr_expect(is_refused(cluster, 0));
-    cr_expect_eq(ask_integer(later, "GET counter"), 1, "reads go on");
-    switch_off(cluster, 0, "copying");
-    cr_assert_eq(redisGetReply(first, (void **)&reply), REDIS_OK, "%s", first->errstr);
-    cr_expect_eq(reply->integer, 2, "%s", reply->str);
-    freeReplyObject(reply);
-    node_await_log(cluster, 0, "Disk space is available again");
+    AWAIT(write_waits_for_room(cluster, first));
     redisFree(first);
-    redisFree(later);
 
     /* It stops and starts on the full disk as well, and says why it does not serve. */
     switch_on(cluster, 0, "copying");

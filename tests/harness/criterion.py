@@ -51,11 +51,11 @@ def run(program, patterns, on_disk=True, **environment):
     directory = pathlib.Path(scope.directory(on_disk))
     directory.chmod(0o755)  # Some servers run as another user.
     path = directory / "report.json"
-    done = subprocess.run([*build.EMULATOR, program, f"--json={path}", "--jobs", "2", "--filter",
-                           f"@({'|'.join(patterns)})"],
+    done = subprocess.run([*process.DYING_WITH_PARENT, *build.EMULATOR, program, f"--json={path}", "--jobs", "2",
+                           "--filter", f"@({'|'.join(patterns)})"],
                           env={**os.environ, **ENVIRONMENT, "TMPDIR": directory, **environment}, cwd=directory,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          errors="replace", preexec_fn=process.die_with_parent, check=False)
+                          errors="replace", check=False)
     for log in sorted(directory.glob("*/*.log")):
         process.show_on_failure(log)
     report = path.read_text(errors="replace") if path.exists() else ""

@@ -3,6 +3,7 @@
 A case also fails through an exception in another thread, a failed check whose exception was lost, and a sanitizer
 report of any process. A failure gets the server logs. The JUnit report gets what tests/tally needs."""
 import contextlib
+import ctypes
 import os
 import pathlib
 import signal
@@ -13,6 +14,7 @@ import pytest
 
 from harness import build, checks, process, scope, waits
 
+M_PERTURB = -6
 LOG_LINES_SHOWN = 40
 REPORT_LINES_SHOWN = 80
 # The smaller buffers halve the CPU time, most of which page faults take. C has no one-definition rule to check.
@@ -31,6 +33,7 @@ def pytest_configure(config):
     # the default, and may not be on its main thread.
     if not hasattr(config, "workerinput"):
         signal.signal(signal.SIGINT, signal.default_int_handler)
+    ctypes.CDLL(None).mallopt(M_PERTURB, 0)  # A worker inherits MALLOC_PERTURB_, which is meant for the C programs.
     reports = config.stash[REPORTS] = pathlib.Path(scope.directory(on_disk=True))
     reports.chmod(0o1777)  # Some servers run as another user.
     os.environ.update(

@@ -11,6 +11,8 @@ from harness import scope
 CRASH = re.compile(r"crashed by signal \d+ \(SIG[A-Z]+\): (?:address|raised by this process)")  # in a log
 PR_SET_PDEATHSIG = 1
 prctl = ctypes.CDLL(None).prctl  # Looked up here: after a fork, another thread may hold the loader's lock.
+# A command's prefix with the effect of die_with_parent(). It saves the 10 ms that a fork of pytest takes.
+DYING_WITH_PARENT = ("/usr/bin/setpriv", "--pdeathsig=KILL")
 
 log_paths = []  # of the open scopes
 
@@ -39,8 +41,8 @@ class Process:
 
     def start(self):
         with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen(self.command, stdin=subprocess.DEVNULL, stdout=log,
-                                            stderr=log, preexec_fn=die_with_parent)
+            self.process = subprocess.Popen([*DYING_WITH_PARENT, *self.command], stdin=subprocess.DEVNULL, stdout=log,
+                                            stderr=log)
 
     def kill(self):
         if self.process is not None:

@@ -1,4 +1,5 @@
 """A pytest plugin that decides which cases run, in which order, and which of them share a worker."""
+import gc
 import itertools
 import os
 import zlib
@@ -21,6 +22,15 @@ def pytest_sessionstart(session):
         raise pytest.UsageError("name the folder tests, or a part of it: pytest tests/cluster -k NAME")
     if not (build.DIRECTORY / "build.ninja").exists():
         raise pytest.UsageError(f"there is no build in {build.DIRECTORY}: run scripts/build, or set HAMOK_BUILD")
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_collection():
+    """The collected cases live to the end, so the garbage collector would scan them again and again in vain."""
+    gc.disable()
+    yield
+    gc.freeze()
+    gc.enable()
 
 
 def shares_a_fixture(item):

@@ -185,16 +185,13 @@ def compressed_dump(size, opcode=b"\x00"):
     return rdb.with_checksum(body)
 
 
-HUGE_DUMP, HUGE_LIBRARY = compressed_dump(510 * MB), compressed_dump(200 * MB, b"\xf5")
-
-
 @LONG_ON_THREE
 def test_huge_results(client, members):
     client.do("SETRANGE", "big", 10 * MB - 1, "x")
     client.ask("RPUSH list big big big")
     for command in ("SETBIT k 4294967295 1".split(), "SETRANGE k 536870000 x".split(),
-                    "BITFIELD k SET u8 4294967000 1".split(), ["RESTORE", "k", 0, HUGE_DUMP],
-                    ["FUNCTION", "RESTORE", HUGE_LIBRARY],
+                    "BITFIELD k SET u8 4294967000 1".split(), ["RESTORE", "k", 0, compressed_dump(510 * MB)],
+                    ["FUNCTION", "RESTORE", compressed_dump(200 * MB, b"\xf5")],
                     ("SORT list BY nosort" + " GET *" * 30 + " STORE k").split()):
         expect(pipeline(client, [command, ["EXISTS", "k"]]), [TOO_LARGE, 0], command[0])
     expect(pipeline(client, [["RESTORE", "k", 0, compressed_dump(MB)]]), ["+OK"], "a smaller one")

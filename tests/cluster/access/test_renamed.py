@@ -166,6 +166,7 @@ def test_scripts(members):
     expect(members[0].do("SAVE"), "+OK", "SAVE")
     restart(members[0])
     expect(call(members[0], "fetch k"), "1", "the names are in the snapshot")
+    members[0].kill()  # A running node may rename a file while its directory is read.
     stored = b"".join(path.read_bytes() for path in pathlib.Path(members[0].directory).rglob("*") if path.is_file())
     check(b"rather-long-name" not in stored, "a new name is not stored unless a script uses it")
 

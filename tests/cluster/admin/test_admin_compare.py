@@ -26,8 +26,12 @@ def is_fenced(redis):
 
 
 def files_with_password(*directories):
-    return [path for directory in directories for path in pathlib.Path(directory).rglob("*")
-            if path.is_file() and PASSWORD.encode() in path.read_bytes()]
+    """Repeats the search if a running node renames a file meanwhile."""
+    try:
+        return [path for directory in directories for path in pathlib.Path(directory).rglob("*")
+                if path.is_file() and PASSWORD.encode() in path.read_bytes()]
+    except FileNotFoundError:
+        return files_with_password(*directories)
 
 
 @pytest.mark.smoke

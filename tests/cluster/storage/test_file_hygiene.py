@@ -36,6 +36,7 @@ def test_modes_in_the_data_directory(options, umask, expected):
     start(node)
     expect([node.do("SET", "a", 1), node.do("SAVE")], ["+OK"] * 2, "SAVE")
     expect(mode(pathlib.Path(node.directory, "dump.rdb")), expected, "the dump's mode")
+    node.kill()  # A running node may rename a file while its directory is read.
     readable = {path.name for path in pathlib.Path(node.directory).iterdir() if mode(path) & 0o007}
     expect(readable - {"node"}, set(), "files that others can read")
 

@@ -184,6 +184,7 @@ def test_single_replica(reference, directive, lines):
             node.kill()
             node.start()
             expect(first_reply(node, "APPEND key !"), b":5\r\n", "a restart does not undo the cut-over")
+            node.kill()  # A running node may rename a file while its directory is read.
             after = files_in(replica.directory)
             after.update({path.with_suffix(""): data for path, data in after.items() if path.suffix == ".imported"})
             check(before.items() <= after.items(), "Redis's files are kept")

@@ -307,7 +307,7 @@ static void begin_closing(struct server *server) {
 static void end_serving(struct server *server) {
     struct stop *stop = server->stop;
     stop->is_drained = stop->skips_draining;
-    if (replica_outage(server->replica) != OUTAGE_OWN_DISK) disk_check_files(server->disk);
+    if (replica_outage(server->replica) != OUTAGE_OWN_DISK) saver_check_files(server->saver);
     stop->saves |= stop->is_plain && saver_lacks_file(server->saver);
     if (stop->skips_draining && !stop->saves)
         begin_closing(server);

@@ -606,12 +606,22 @@ static void retry_failed_snapshot(struct saver *saver) {
     replica_snapshot_ask(saver->server->replica);
 }
 
-static bool lacks_segment(struct server *server) {
+/* The first one from this sequence number on that a restart needs; 0: none. */
+static uint64_t needed_segment(const struct server *server, uint64_t sequence) {
     if (replica_state(server->replica) != REPLICA_RUNNING || config_is_memory_only(&server->config))
-        return false;
+        return 0;
     uint64_t index = replica_snapshot_status(server->replica).position.index;
+    return journal_needed_segment(replica_journal(server->replica), index, sequence);
+}
+
+void saver_check_files(struct saver *saver) {
+    disk_check_segments_from(saver->server->disk, needed_segment(saver->server, 0));
+    disk_check_files(saver->server->disk);
+}
+
+static bool lacks_segment(struct server *server) {
     uint64_t missing = disk_missing_segment(server->disk);
-    uint64_t needed = journal_needed_segment(replica_journal(server->replica), index, missing);
+    uint64_t needed = needed_segment(server, missing);
     disk_check_segments_from(server->disk, needed);
     return missing != 0 && missing == needed;
 }

@@ -23,6 +23,8 @@ void saver_tend(struct saver *saver, enum error obstacle);
 struct backup_files *saver_backup_files(const struct saver *saver);
 /* Once a cron call: the save directive's points. */
 void saver_cron(struct saver *saver, uint64_t flushes /* calls of FLUSHALL so far */);
+/* Looks for deleted files now, and not at the next periodic check. It may block. */
+void saver_check_files(struct saver *saver);
 /* Whether the snapshot, or a log file that a restart needs, was deleted and is not replaced yet. */
 bool saver_lacks_file(const struct saver *saver);
 /* Begins to replace a log from which a file was deleted. True until that has ended. */

@@ -205,7 +205,8 @@ def test_shutdown_replaces_a_deleted_snapshot():
     pytest.param(False, "log-0000000002", id="kill-middle", marks=pytest.mark.long),
     pytest.param(False, "log-000000000[13]", id="kill-gaps", marks=pytest.mark.long)])
 def test_snapshot_replaces_deleted_older_log_files(stops, files):
-    with nodes.Cluster(build.SERVER, 1) as (node,):
+    """With hz 1, the shutdown usually precedes the node's first periodic check."""
+    with nodes.Cluster(build.SERVER, 1, ["--hz", "1"]) as (node,):
         expect(node.do("SET", "a", "1"), "+OK", "SET")
         for _ in range(4):
             node.do("SET", "filler", "x" * 3_000_000)

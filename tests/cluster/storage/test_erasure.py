@@ -92,8 +92,10 @@ def test_reused_files():
         with Connection(node) as client:
             for _ in range(300):
                 client.do("SET", "a", SECRET * 60000)
+            # Each snapshot removes or renames files, so their number varies.
+            await_fact(lambda: client.do("SET", "a", SECRET * 60000) and len(holders(node)) > 3,
+                       "spares have the value too")
             client.ask("DEL a")
-        check(len(holders(node)) > 3, "spares have the value too")
         rewrite(node)
         expect(holders(node), [], "after the rewrite")
 

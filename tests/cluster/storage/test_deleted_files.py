@@ -199,14 +199,14 @@ def test_shutdown_replaces_a_deleted_snapshot():
         expect(node.do("GET", "a"), "1", "the value after the restart")
 
 
-@pytest.mark.parametrize("stops, files", [
-    pytest.param(True, "log-0000000002", id="shutdown-middle"),
-    pytest.param(True, "log-0000000001", id="shutdown-oldest", marks=pytest.mark.long),
-    pytest.param(False, "log-0000000002", id="kill-middle", marks=pytest.mark.long),
-    pytest.param(False, "log-000000000[13]", id="kill-gaps", marks=pytest.mark.long)])
-def test_snapshot_replaces_deleted_older_log_files(stops, files):
-    """With hz 1, the shutdown usually precedes the node's first periodic check."""
-    with nodes.Cluster(build.SERVER, 1, ["--hz", "1"]) as (node,):
+@pytest.mark.parametrize("stops, files, options", [
+    pytest.param(True, "log-0000000002", [], id="shutdown-middle"),
+    pytest.param(True, "log-0000000002", ["--hz", "1"], id="shutdown-before-the-first-periodic-check"),
+    pytest.param(True, "log-0000000001", [], id="shutdown-oldest", marks=pytest.mark.long),
+    pytest.param(False, "log-0000000002", [], id="kill-middle", marks=pytest.mark.long),
+    pytest.param(False, "log-000000000[13]", [], id="kill-gaps", marks=pytest.mark.long)])
+def test_snapshot_replaces_deleted_older_log_files(stops, files, options):
+    with nodes.Cluster(build.SERVER, 1, options) as (node,):
         expect(node.do("SET", "a", "1"), "+OK", "SET")
         for _ in range(4):
             node.do("SET", "filler", "x" * 3_000_000)

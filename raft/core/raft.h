@@ -75,7 +75,7 @@ enum raft_unfit {
     X(NO_QUORUM, "quorum lost, a majority has been unreachable")                                   \
     X(DISK_STALLS, "its disk has stalled")                                                         \
     X(LEFT, "it is no longer a voter")                                                             \
-    X(RESIGNED, "its state has diverged from the other nodes")                                     \
+    X(RESIGNED, "its state has diverged, or cannot be reloaded")                                   \
     X(TRANSFER_ASKED, "requested by an operator")                                                  \
     X(PRIORITY, "its raft-priority is 0")                                                          \
     X(LAST_CHOICE, "its replica-priority is 0")                                                    \
@@ -400,8 +400,9 @@ uint32_t raft_told_lost(const struct raft *raft);
 uint32_t raft_transfer_target(const struct raft *raft);
 /* Whether this leader may transfer to a node with priority 0, because it cannot serve itself. */
 bool raft_overrides_priority(const struct raft *raft);
-/* Whether an election is overdue, and only its priority of 0 keeps this node from starting one.
- * raft_leader() may then still return the leader that has failed. */
+/* On a node that may not campaign, raft_leader() may then still return a leader that has failed. */
+bool raft_election_is_overdue(const struct raft *raft, uint64_t now_us);
+/* The same, if only its priority of 0 keeps this node from starting the election. */
 bool raft_declines_election(const struct raft *raft, uint64_t now_us);
 /* When the next TICK is due; UINT64_MAX: never. */
 uint64_t raft_deadline_us(const struct raft *raft);

@@ -198,11 +198,14 @@ uint64_t raft_election_deadline_us(const struct raft *raft) {
     return deadline;
 }
 
-bool raft_declines_election(const struct raft *raft, uint64_t now_us) {
+bool raft_election_is_overdue(const struct raft *raft, uint64_t now_us) {
     /* By then even a node that campaigns last has had its turn. */
     uint64_t overdue_us = raft->election_deadline_us + 4 * raft->config.election_us;
-    return raft->role != RAFT_LEADER && now_us >= overdue_us && can_lead(raft) &&
-           !may_campaign(raft);
+    return raft->role != RAFT_LEADER && now_us >= overdue_us;
+}
+
+bool raft_declines_election(const struct raft *raft, uint64_t now_us) {
+    return raft_election_is_overdue(raft, now_us) && can_lead(raft) && !may_campaign(raft);
 }
 
 void raft_election_tick(struct raft *raft) {

@@ -8,16 +8,24 @@
  * replica_replace_state() ends that condition. Normally it is given the received snapshot. If the
  * install fails, the node *reloads*: it replays its own snapshot and log up to its applied index,
  * and checks the result against the digest that it kept. If its own files cannot be read, it tries
- * again later and meanwhile asks the leader for a snapshot. */
+ * again later and meanwhile asks the leader for a snapshot.
+ *
+ * A rollback reloads too, but the data that it frees may be the only intact copy. So it first
+ * makes an attempt that only verifies the files. */
 #include <stdio.h>
 
 #include "base/memory.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/remote/listening.h"
 #include "src/replica/replay.h"
+#include "src/replica/snapshot/snapshot_skim.h"
 #include "storages/core/ledgers/ledgers.h"
 
 enum { RETRY_ELECTIONS = 4, FETCH_BYTES = 1 << 20 };
+
+static bool only_verifies(const struct replica *replica) {
+    return replica->rollback.keeps_data;
+}
 
 /* Returns the state that was being built, or NULL. */
 static struct storages *end_attempt(struct replica *replica) {
@@ -29,6 +37,8 @@ static struct storages *end_attempt(struct replica *replica) {
         origins_clear(&state.origins);
         storages = state.storages;
     }
+    snapshot_skim_destroy(reload->skim);
+    reload->skim = NULL;
     memory_release(reload->room);
     reload->room = NULL;
     reload->replay = NULL;
@@ -59,6 +69,9 @@ static void fail(struct replica *replica, const char *source, const char *proble
 }
 
 static void begin_replay(struct replica *replica) {
+    replica->reload->phase = RELOAD_LOG;
+    replica->reload->next = replica->snapshots.position.index + 1;
+    if (only_verifies(replica)) return;
     replica->reload->replay = replay_create(&replica->config, &replica->reload->load);
     const struct skips *skips = &replica->halt.skips;
     for (uint32_t i = 0; i < skips->count; i++) {
@@ -67,16 +80,16 @@ static void begin_replay(struct replica *replica) {
             skip->decided_index <= replica->applied_index)
             replay_skip(replica->reload->replay, skip);
     }
-    replica->reload->phase = RELOAD_LOG;
+    replica->reload->next = replay_position(replica->reload->replay).index + 1;
 }
 
 static void read_snapshot(struct replica *replica) {
     struct reload *reload = replica->reload;
-    uint64_t left = reload->load.size - reload->load.fed, room = replica->config.snapshot_part_size;
+    uint64_t left = reload->size - reload->next, room = replica->config.snapshot_part_size;
     if (reload->room == NULL) reload->room = memory_allocate(room);
     struct disk_request request = {.call = DISK_READ,
                                    .name = SNAPSHOT_NAME,
-                                   .offset = reload->load.fed,
+                                   .offset = reload->next,
                                    .size = left < room ? left : room,
                                    .into = reload->room};
     replica_own_request(replica, SLOT_RELOAD, &request);
@@ -89,9 +102,26 @@ static void begin(struct replica *replica) {
         return;
     }
     reload->phase = RELOAD_SNAPSHOT;
-    snapshot_load_begin(&reload->load, replica->snapshots.size, replica->config.hash_seed,
-                        replica->config.cluster);
+    reload->next = 0;
+    reload->size = replica->snapshots.size;
+    if (only_verifies(replica))
+        reload->skim = snapshot_skim_create(reload->size);
+    else
+        snapshot_load_begin(&reload->load, reload->size, replica->config.hash_seed,
+                            replica->config.cluster);
     read_snapshot(replica);
+}
+
+static const char *verify_piece(struct replica *replica, struct bytes piece) {
+    struct reload *reload = replica->reload;
+    snapshot_skim_feed(reload->skim, piece);
+    if (reload->next < reload->size) return NULL;
+    if (!snapshot_skim_is_intact(reload->skim)) return "its checksum is wrong";
+    struct snapshot_head head = {0};
+    bool is_other = snapshot_skim_head(reload->skim, &head) == ERROR_NONE &&
+                    head.position.index != replica->snapshots.position.index;
+    snapshot_head_clear(&head);
+    return is_other ? "it has been replaced" : NULL;
 }
 
 static const char *take_piece(struct replica *replica, const struct disk_completion *completion) {
@@ -99,8 +129,10 @@ static const char *take_piece(struct replica *replica, const struct disk_complet
     if (completion->error != ERROR_NONE) return error_text(completion->error);
     if (completion->size != replica->snapshots.requests[SLOT_RELOAD].request.size)
         return "it is truncated";
-    const char *problem =
-        snapshot_load_feed(load, bytes_of(replica->reload->room, completion->size));
+    struct bytes piece = bytes_of(replica->reload->room, completion->size);
+    replica->reload->next += piece.size;
+    if (only_verifies(replica)) return verify_piece(replica, piece);
+    const char *problem = snapshot_load_feed(load, piece);
     bool is_ahead = load->has_head && load->head.position.index > replica->applied_index;
     return problem == NULL && is_ahead ? "it has been replaced" : problem;
 }
@@ -109,7 +141,7 @@ void replica_reload_read(struct replica *replica, const struct disk_completion *
     const char *problem = take_piece(replica, completion);
     if (problem != NULL)
         fail(replica, SNAPSHOT_NAME, problem);
-    else if (snapshot_load_is_complete(&replica->reload->load))
+    else if (replica->reload->next == replica->reload->size)
         begin_replay(replica);
     else
         read_snapshot(replica);
@@ -145,15 +177,9 @@ static void restore_body(struct replica *replica, const struct journal_fetched *
         replica_fail(replica, "%s", journal_problem(replica->journal));
 }
 
-void replica_reload_fetched(struct replica *replica, const struct journal_fetched *fetched) {
+static const char *replay_entries(struct replica *replica, const struct journal_fetched *fetched) {
     struct reload *reload = replica->reload;
-    if (reload->phase == RELOAD_BODY) {
-        restore_body(replica, fetched);
-        return;
-    }
-    CHECK(reload->phase == RELOAD_FETCHING);
-    reload->phase = RELOAD_LOG;
-    const char *problem = fetched->error == ERROR_NONE ? NULL : error_text(fetched->error);
+    const char *problem = NULL;
     for (uint32_t i = 0; i < fetched->entry_count && problem == NULL; i++) {
         if (entry_index(fetched->entries[i].image) > replica->applied_index) break;
         problem = replay_apply(reload->replay, fetched->entries[i].image);
@@ -163,6 +189,20 @@ void replica_reload_fetched(struct replica *replica, const struct journal_fetche
     while (ledgers->blocks.next != NULL)
         ledgers_drop_block(ledgers, (struct message_block *)ledgers->blocks.next);
     replica->reload_kept_bytes = ledgers->kept_bytes;
+    return problem;
+}
+
+void replica_reload_fetched(struct replica *replica, const struct journal_fetched *fetched) {
+    struct reload *reload = replica->reload;
+    if (reload->phase == RELOAD_BODY) {
+        restore_body(replica, fetched);
+        return;
+    }
+    CHECK(reload->phase == RELOAD_FETCHING);
+    reload->phase = RELOAD_LOG;
+    const char *problem = fetched->error == ERROR_NONE ? NULL : error_text(fetched->error);
+    reload->next += fetched->entry_count;
+    if (problem == NULL && !only_verifies(replica)) problem = replay_entries(replica, fetched);
     if (problem != NULL) fail(replica, "the Raft log", problem);
 }
 
@@ -188,14 +228,23 @@ static void finish(struct replica *replica) {
     replica_resume_clients(replica);
 }
 
+/* A stranded node may be saving the data. */
+static void end_verification(struct replica *replica) {
+    if (storages_has_view(replica->storages) || replica_files_are_deleted(replica)) return;
+    (void)end_attempt(replica);
+    replica_free_data(replica);
+}
+
 /* An applied entry may not be on the disk yet: then the replay waits for it. */
 static void continue_replay(struct replica *replica) {
-    uint64_t next = replay_position(replica->reload->replay).index + 1;
+    uint64_t next = replica->reload->next;
     if (next > replica->applied_index) {
-        finish(replica);
+        (only_verifies(replica) ? end_verification : finish)(replica);
     } else if (next <= raft_persisted_index(replica->raft)) {
-        struct raft_fetch fetch = {
-            .node = replica->config.raft.id, .from = next, .bytes_max = FETCH_BYTES};
+        struct raft_fetch fetch = {.node = replica->config.raft.id,
+                                   .from = next,
+                                   .bytes_max = FETCH_BYTES,
+                                   .only_verifies = only_verifies(replica)};
         replica->reload->phase = RELOAD_FETCHING;
         journal_fetch(replica->journal, &fetch);
     }

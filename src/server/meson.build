@@ -285,6 +285,7 @@ server_sources = files(
   'persistence/probe_file.c',
   'persistence/recovery_files.c',
   'persistence/restore.c',
+  'persistence/rollback_rescue.c',
   'persistence/saver.c',
   'persistence/shrink_watch.c',
   'persistence/snapshot_thread.c',

@@ -51,6 +51,7 @@
 #include "src/server/peer/peers.h"
 #include "src/server/peer/watchdog.h"
 #include "src/server/persistence/marker_file.h"
+#include "src/server/persistence/rollback_rescue.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/verifier.h"
@@ -402,6 +403,7 @@ static void end_turn(struct server *server) {
     replica_search_end_iteration(server->replica); /* after the replies, which it would delay */
     if (membership_note_level(server) || replica_files_are_deleted(server->replica))
         saver_tend(server->saver, membership_level_error(server));
+    rollback_rescue_tend(server->rollback_rescue);
     verifier_tend(server->verifier);
     server->ring_bytes =
         saver_progress(server->saver).ring_bytes + verifier_ring_bytes(server->verifier);

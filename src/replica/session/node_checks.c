@@ -38,6 +38,9 @@ static const char *loading_error(struct replica *replica) {
     if (replica->is_removed) return replica_removed_text;
     if (replica->config.is_memory_only && replica->state < REPLICA_RUNNING)
         return "LOADING Hamok is loading the dataset in memory";
+    if (replica_is_stranded(replica))
+        return "LOADING this node can't reload its data after a stopped script or transaction: see "
+               "its server log";
     if (replica->state == REPLICA_DAMAGED)
         return add_reason(replica, "CLUSTERDOWN this node takes no part", replica->trouble);
     const struct replica_config *config = &replica->config;

@@ -38,7 +38,7 @@ static bool release_sent_files(struct replica *replica) {
 static bool is_set_aside(const char *name) {
     size_t size = strlen(SEGMENT_SET_ASIDE_PREFIX);
     uint64_t sequence;
-    return strcmp(name, SNAPSHOT_SET_ASIDE) == 0 ||
+    return strcmp(name, SNAPSHOT_SET_ASIDE) == 0 || strcmp(name, RESCUE_NAME) == 0 ||
            (strncmp(name, SEGMENT_SET_ASIDE_PREFIX, size) == 0 &&
             segment_name_read(name + size, &sequence));
 }

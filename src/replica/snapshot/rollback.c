@@ -11,6 +11,7 @@ void replica_begin_rollback(struct replica *replica, uint64_t digest, bool holds
     CHECK(!replica->is_unloaded);
     replica->is_unloaded = true;
     replica->rollback.phase = ROLLBACK_WAITS;
+    replica->rollback.keeps_data = true;
     replica->rollback.digest = digest;
     replica->rollback.holds_all = holds_all;
     replica->rollback.began_us = replica->now.now_us;
@@ -23,7 +24,7 @@ void replica_note_omitted(struct replica *replica, uint64_t digest) {
 
 /* An open snapshot began before the unit and does not contain it. The reload needs its file and the
  * log to stay as they are. */
-static bool may_free_data(const struct replica *replica) {
+static bool may_reload(const struct replica *replica) {
     return !storages_has_view(replica->storages) && replica->digests.verify_phase != VERIFY_RUNS &&
            replica->snapshots.phase == REPLICA_SNAPSHOT_IDLE;
 }
@@ -56,16 +57,18 @@ bool replica_tend_rollback(struct replica *replica) {
     }
     rollback->outage_us = replica->now.now_us - rollback->began_us;
     replica_note_delay(replica, rollback->began_us, replica->now.now_us);
-    if (rollback->phase != ROLLBACK_WAITS || !may_free_data(replica)) return false;
+    if (rollback->keeps_data && replica_files_are_deleted(replica)) { /* No read completes. */
+        replica_abandon_rollback(replica);
+        replica_resume_clients(replica);
+        return true;
+    }
+    if (rollback->phase != ROLLBACK_WAITS || !may_reload(replica)) return false;
     rollback->phase = ROLLBACK_RELOADS;
-    storages_unload(replica->storages);
-    replica->more_to_free = true;
     return true;
 }
 
 void replica_abandon_rollback(struct replica *replica) {
     if (!replica_rolls_back(replica)) return;
-    CHECK(replica->rollback.phase == ROLLBACK_RELOADS);
     replica->rollback.phase = ROLLBACK_FAILED;
     if (replica->leading)
         (void)replica_raft_step(replica, &(struct raft_event){.type = RAFT_EVENT_RESIGN});

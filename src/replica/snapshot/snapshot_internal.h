@@ -180,8 +180,9 @@ bool replica_receiver_reads_back(const struct replica *replica);
 /* --- unload.c --------------------------------------------------------------------------------- */
 /* False on a leader, while the state is read for a snapshot or digest, and during a reload. */
 bool replica_may_unload(const struct replica *replica);
-/* Detaches the data, which is freed over the next turns. Unless the receiver then loads a snapshot,
- * the node reloads its own snapshot and log. */
+/* Detaches an unloaded node's data, which is freed over the next turns. */
+void replica_free_data(struct replica *replica);
+/* Frees the data. Unless the receiver then loads a snapshot, the node reloads its own files. */
 void replica_unload(struct replica *replica);
 /* Also frees the bodies of large entries. If the log is needed after all, reload.c reads them back.
  */
@@ -195,7 +196,7 @@ void replica_replace_state(struct replica *replica, struct applied_state state);
 void replica_begin_rollback(struct replica *replica, uint64_t digest, bool holds_all);
 /* The same for a unit that was omitted, so that a reload can be compared with the first run. */
 void replica_note_omitted(struct replica *replica, uint64_t digest);
-/* Returns true if it has freed the data. */
+/* Returns true if the phase has changed. */
 bool replica_tend_rollback(struct replica *replica);
 /* The node will get its state in another way, and no longer leads. */
 void replica_abandon_rollback(struct replica *replica);

@@ -167,7 +167,10 @@ struct reload {
     struct snapshot_load load;
     char *room; /* that SLOT_RELOAD reads into */
     struct replay *replay;
-    uint64_t retry_us; /* no attempt before that, after a failure */
+    uint64_t size;              /* of the snapshot */
+    uint64_t next;              /* the offset in the snapshot, and then the index */
+    struct snapshot_skim *skim; /* replaces `load` while the files are only verified */
+    uint64_t retry_us;          /* no attempt before that, after a failure */
     uint64_t failed;
     char problem[320]; /* of the last failure */
 };

@@ -18,15 +18,21 @@ bool replica_may_unload(const struct replica *replica) {
            replica->rollback.phase != ROLLBACK_WAITS;
 }
 
+void replica_free_data(struct replica *replica) {
+    replica->rollback.keeps_data = false;
+    storages_unload(replica->storages);
+    replica->more_to_free = true;
+}
+
 void replica_unload(struct replica *replica) {
     CHECK(replica_may_unload(replica));
     replica_abandon_rollback(replica);
+    if (replica->rollback.keeps_data) replica_free_data(replica);
     if (replica->is_unloaded) return;
     replica->is_unloaded = true;
     replica->digests.verify_phase = VERIFY_NONE; /* The state that was to be digested is gone. */
     replica_note_unfit(replica);
-    storages_unload(replica->storages);
-    replica->more_to_free = true;
+    replica_free_data(replica);
     raft_shorten_tail(replica->raft, 0);
 }
 

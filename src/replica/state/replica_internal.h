@@ -377,6 +377,7 @@ struct rollback {
         ROLLBACK_RELOADS,
         ROLLBACK_FAILED, /* the node goes on like any other that has no data */
     } phase;
+    bool keeps_data; /* it is freed only when the files have been verified, or a snapshot is here */
     bool holds_all;  /* even AUTH waits, because the unit may have changed users or settings */
     uint64_t digest; /* the rolling digest before the last unit that was stopped or omitted */
     uint64_t began_us, outage_us; /* of the last rollback */

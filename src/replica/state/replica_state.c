@@ -83,6 +83,10 @@ bool replica_rolls_back(const struct replica *replica) {
     return replica->rollback.phase == ROLLBACK_WAITS || replica->rollback.phase == ROLLBACK_RELOADS;
 }
 
+bool replica_is_stranded(const struct replica *replica) {
+    return replica->rollback.phase == ROLLBACK_FAILED && replica->rollback.keeps_data;
+}
+
 bool replica_serves(const struct replica *replica) {
     return replica->state == REPLICA_RUNNING && replica->known_leader != 0 &&
            !replica->config.is_witness && replica->proposer.origin != 0 && !replica->is_removed &&

@@ -25,6 +25,8 @@
 
 #define SNAPSHOT_NAME "snapshot.rdb"
 #define SNAPSHOT_SET_ASIDE "damaged-snapshot.rdb"
+/* The data of a node whose rollback could not read its files. */
+#define RESCUE_NAME "rescued-data.rdb"
 #define SNAPSHOT_CLUSTER_FIELD "raft-cluster" /* An export has this one too. */
 
 struct snapshot_head {

@@ -15,6 +15,7 @@
 #include "src/server/config/stdin_watch.h"
 #include "src/server/control/control.h"
 #include "src/server/persistence/final_dump.h"
+#include "src/server/persistence/rollback_rescue.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/sentinel/sentinel.h"
 #include "src/server/shards/member_list.h"
@@ -406,6 +407,7 @@ bool server_tend_stop(struct server *server) {
     enum stop_phase phase = server->stop_phase;
     if (phase == STOP_NONE || phase == STOP_CLOSING) return false;
     stdin_watch_postpone_exit(); /* A large dump may take minutes. */
+    if (rollback_rescue_is_pending(server->rollback_rescue)) return false;
     if (server->stop->saves_first) return tend_first_save(server);
     uint64_t now_us = clock_us();
     bool is_over = now_us >= server->stop->deadline_us;

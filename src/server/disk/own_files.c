@@ -53,6 +53,7 @@ static const struct own_file {
     {"snapshot-[prs]" HEX_4 HEX_4 "-*.tmp", STATE, "*"}, /* of a transfer */
     {"snapshot-?*.tmp", STATE, NULL},
     {SNAPSHOT_SET_ASIDE, STATE, "REDIS*"},
+    {RESCUE_NAME, STATE, "REDIS*"},
     {SEGMENT_SET_ASIDE_PREFIX SEGMENT, STATE, "HAMOKLOG*"},
     {"known-dumps", RECORD | STATE | WITH_NEW, "hamok known-dumps *"},
     {"access", RECORD | STATE | WITH_NEW, ID "\n[0-9a-f-]*\n[0-9a-f-]*"},

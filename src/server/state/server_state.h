@@ -201,6 +201,7 @@ struct server {
     struct disk *disk;
     struct volumes *volumes;
     struct saver *saver;
+    struct rollback_rescue *rollback_rescue;
     struct history *history;
     struct graph_files *graph_files;
     struct verifier *verifier;

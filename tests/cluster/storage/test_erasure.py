@@ -79,7 +79,7 @@ def test_after_a_flush_and_a_restart():
         run(node, "SET a {}; FLUSHALL; SAVE")
         restart(node)
         check(holders(node), "the log has the value")
-        for name in ("damaged-log-0000000001", "damaged-snapshot.rdb", "damaged-notes"):
+        for name in ("damaged-log-0000000001", "damaged-snapshot.rdb", "rescued-data.rdb", "damaged-notes"):
             shutil.copy(pathlib.Path(node.directory, "log-0000000001"), pathlib.Path(node.directory, name))
         rewrite(node)
         expect(holders(node), ["damaged-notes"], "only the user's own file")

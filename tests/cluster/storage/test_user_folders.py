@@ -19,7 +19,7 @@ FILES = """node vote vote.copy log-0000000001 log-0000000007 snapshot.rdb known-
     lua-probe bootstrap configured recovered lock last-run unsynced unsynced-stream admin.sock recovery.tmp
     recovery.part before-restore.part damaged-snapshot.rdb damaged-log-0000000001 node.new vote.new vote.copy.new
     log-0000000002.new known-dumps.new access.new skips.new configured.new last-run.new
-    snapshot-import.tmp snapshot-draft.tmp snapshot-20270104-1.tmp""".split()
+    rescued-data.rdb snapshot-import.tmp snapshot-draft.tmp snapshot-20270104-1.tmp""".split()
 FOLDERS = ["raft-history", "search-graphs", "cluster-backups"]
 UNRELATED = """redis.conf package.json package-lock.json yarn.lock node_modules/a/index.js lost+found/1 .git/HEAD
     log/server.log logs/access log-1 log-2027.txt access.log access-2027-report.tmp bootstrap.css bootstrap.new lock.new

@@ -386,6 +386,69 @@ Test(rollback, fails_over_if_the_leader_cannot_read_its_files) {
     end();
 }
 
+#define STRANDED                                                                                   \
+    "-LOADING this node can't reload its data after a stopped script or transaction: see its "     \
+    "server log\r\n"
+
+static void expect_stranded(void) {
+    replica_box_run(&box, 5 * SECOND);
+    cr_assert(replica_is_stranded(box.replicas[1]));
+    cr_expect_eq(storages_db_size(replica_storages(box.replicas[1]), 0), 2);
+    expect_on(1, "GET a\r\n", STRANDED);
+}
+
+static void put_snapshot(struct bytes file) {
+    simulated_disk_remove(box.disks[1], SNAPSHOT_NAME);
+    if (file.size > 0) simulated_disk_put(box.disks[1], SNAPSHOT_NAME, 0, file);
+}
+
+static struct buffer take_snapshot(void) {
+    struct buffer copy = {0};
+    struct bytes file;
+    expect_on(1, "SET a 100\r\n", OK);
+    cr_assert(replica_box_snapshot(&box, 1));
+    cr_assert(simulated_disk_file(box.disks[1], SNAPSHOT_NAME, &file));
+    buffer_append_bytes(&copy, file);
+    return copy;
+}
+
+Test(rollback, keeps_the_data_until_the_snapshot_is_readable) {
+    enum { MISSING, TRUNCATED, FLIPPED, OLDER, FAULTS };
+    for (int fault = 0; fault < FAULTS; fault++) {
+        begin(1);
+        struct buffer older = take_snapshot(), file = take_snapshot();
+        while (older.size != file.size) {
+            buffer_clear(&older);
+            older = file;
+            file = take_snapshot();
+        }
+        if (fault == FLIPPED)
+            simulated_disk_flip(box.disks[1], SNAPSHOT_NAME, file.size / 2, 1);
+        else if (fault == OLDER)
+            put_snapshot(buffer_bytes(&older));
+        else
+            put_snapshot(bytes_of(file.data, fault == MISSING ? 0 : file.size - 1));
+        expect_on(1, STOPPED_SCRIPT, "-" NO_MEMORY);
+        expect_stranded();
+        put_snapshot(buffer_bytes(&file));
+        replica_box_run(&box, 5 * SECOND);
+        expect_on(1, "GET a\r\nINCR n\r\n", BALANCE ":1\r\n");
+        buffer_clear(&older);
+        buffer_clear(&file);
+        end();
+    }
+}
+
+Test(rollback, keeps_the_data_if_the_files_are_deleted_meanwhile) {
+    begin(1);
+    struct open_snapshot open = begin_snapshot();
+    expect_on(1, "DEL later\r\n" STOPPED_SCRIPT, ":1\r\n-" NO_MEMORY);
+    replica_note_deleted_files(box.replicas[1]);
+    end_snapshot(open);
+    expect_stranded();
+    replica_box_clear(&box);
+}
+
 /* The agent repeats the read on another node. */
 Test(rollback, ends_a_link_with_a_queued_read_if_it_fails) {
     begin(3);

@@ -1,0 +1,127 @@
+"""A rollback that finds the node's files corrupt or missing must not discard the only copy of the data."""
+import os
+import pathlib
+
+import pytest
+
+from harness import build, nodes
+from harness.checks import check, expect
+from harness.connection import Connection
+from harness.waits import PATIENCE_SECONDS, await_fact
+
+RESCUED = "rescued-data.rdb"
+HOG = "redis.call('SET', 'part', 1) return ('x'):rep(2e9)"
+IN_SNAPSHOT, IN_LOG = b"value in the snapshot", b"value in the log"
+
+
+def prepare(members):
+    """The rewrite compacts the log, so a start needs the snapshot."""
+    expect(members[0].do("SET", "a", IN_SNAPSHOT), "+OK", "SET")
+    for node in members:
+        node.do("BGREWRITEAOF")
+        await_fact(lambda node=node: not pathlib.Path(node.directory, "log-0000000001").exists(), "compaction")
+        await_fact(lambda node=node: Connection(node).info("aof_rewrite_in_progress") == "0", "the rewrite ends")
+    expect(members[0].do("SET", "b", IN_LOG), "+OK", "SET")
+    expect(members[0].do("SET", "filler", "x" * 20_000), "+OK", "the next append does not rewrite that block")
+
+
+def corrupt(node, pattern, value):
+    """Swaps the case of the value, so a second call repairs the file."""
+    for path in pathlib.Path(node.directory).glob(pattern):
+        offset = path.read_bytes().lower().find(value) if path.exists() else -1
+        if offset < 0:
+            continue
+        with path.open("r+b") as file:
+            file.seek(offset)
+            text = file.read(len(value))
+            file.seek(offset)
+            file.write(text.swapcase())
+        return
+    raise AssertionError(f"no file {pattern} has {value!r}")
+
+
+def stop_script(node):
+    check("it wrote nothing" in node.do("EVAL", HOG, 0), "the script is stopped")
+
+
+def await_rescue(node):
+    await_fact(lambda: f"Saved this node's data as {node.directory}/{RESCUED}" in node.log(), "the data is saved")
+
+
+def restore(node):
+    """Follows the message of the failed start."""
+    node.start()
+    expect(node.process.wait(PATIENCE_SECONDS), 1, "the exit status of a start from the corrupt files")
+    check(f"To restore {node.directory}/{RESCUED}" in node.log(), "the error names the file")
+    os.rename(os.path.join(node.directory, RESCUED), os.path.join(node.directory, "restore.rdb"))
+    node.start()
+    nodes.wait_until_served([node])
+    expect(node.ask("MGET a b").count(b"value in the"), 2, "the acknowledged writes")
+
+
+@pytest.mark.parametrize("pattern, value", [("snapshot.rdb", IN_SNAPSHOT), ("log-*[0-9]", IN_LOG)], ids=["rdb", "log"])
+def test_single_node_saves_its_data(pattern, value):
+    with nodes.Cluster(build.SERVER, 1) as members:
+        (node,) = members
+        prepare(members)
+        corrupt(node, pattern, value)
+        stop_script(node)
+        await_rescue(node)
+        for line in ("GET part", "SET c 1", "SAVE"):
+            check("-LOADING this node can't reload its data" in Connection(node).ask(line), f"{line} is refused")
+        node.kill()
+        restore(node)
+
+
+def test_shutdown_waits_until_the_data_is_saved():
+    with nodes.Cluster(build.SERVER, 1) as members:
+        (node,) = members
+        prepare(members)
+        corrupt(node, "snapshot.rdb", IN_SNAPSHOT)
+        obstacle = pathlib.Path(node.directory, RESCUED)
+        obstacle.mkdir()
+        stop_script(node)
+        await_fact(lambda: "Can't save this node's data" in node.log(), "the first attempt fails")
+        node.process.terminate()
+        failures = node.log().count("Can't save this node's data")
+        await_fact(lambda: node.log().count("Can't save this node's data") > failures, "the node tries again")
+        obstacle.rmdir()
+        node.process.wait(PATIENCE_SECONDS)
+        restore(node)
+
+
+def test_repaired_file_completes_the_rollback():
+    with nodes.Cluster(build.SERVER, 1) as members:
+        (node,) = members
+        prepare(members)
+        corrupt(node, "snapshot.rdb", IN_SNAPSHOT)
+        stop_script(node)
+        await_rescue(node)
+        corrupt(node, "snapshot.rdb", IN_SNAPSHOT)
+        nodes.await_ok(node, "SET c 1")
+        expect(node.do("EXISTS", "a", "b", "part"), 2, "the keys")
+        check(not pathlib.Path(node.directory, RESCUED).exists(), "the copy is removed")
+
+
+@pytest.mark.long
+def test_member_gets_a_snapshot_and_keeps_no_copy():
+    with nodes.Cluster(build.SERVER, 3) as members:
+        prepare(members)
+        leader = members.leader()
+        corrupt(leader, "snapshot.rdb", IN_SNAPSHOT)
+        stop_script(leader)
+        nodes.await_ok(leader, "SET c 1")
+        expect(leader.do("EXISTS", "a", "b", "part"), 2, "the keys")
+        check(not pathlib.Path(leader.directory, RESCUED).exists(), "no copy is left")
+
+
+@pytest.mark.long
+def test_both_members_save_their_data():
+    """The follower does not campaign, so it still names the leader that has resigned."""
+    with nodes.Cluster(build.SERVER, 2) as members:
+        prepare(members)
+        for node in members:
+            corrupt(node, "snapshot.rdb", IN_SNAPSHOT)
+        stop_script(next(node for node in members if node is not members.leader()))
+        for node in members:
+            await_fact(pathlib.Path(node.directory, RESCUED).exists, "the data is saved")

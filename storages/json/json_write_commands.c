@@ -6,6 +6,7 @@
 #include "storages/core/keyspace/changes.h"
 #include "storages/core/keyspace/costs.h"
 #include "storages/core/keyspace/storages.h"
+#include "storages/core/keyspace/work.h"
 #include "storages/json/json_commit.h"
 #include "storages/json/json_members.h"
 #include "storages/json/json_parse.h"
@@ -202,6 +203,7 @@ struct batch {
     struct target *targets;
     struct table *by_key;
     uint64_t growth;
+    uint64_t extra_work; /* of the assignments, beyond that of their checks */
 };
 
 static struct bytes key_of_target(const void *target) {
@@ -254,6 +256,10 @@ static bool check_assignment(struct batch *batch, uint32_t number, uint64_t *cop
     if (json->item != NULL)
         assignment->condition = json->is_touched && json->match_count == 0 ? IF_ABSENT : IF_PRESENT;
     if (target->size == 0) target->size = json->root.size;
+    if (target->size > json->root.size) /* Each step of the path may search a larger container. */
+        batch->extra_work +=
+            json->path.nodes.size / sizeof(struct json_path_node) *
+            (json_cost_of_lookup(target->size) - json_cost_of_lookup(json->root.size));
     if (target->uses > 1 && target->has_wide_path && json->item != NULL) {
         *copied += target->trial == NULL ? json_class.logical_size(item_value(json->item)) : 0;
         if (!json->budget.permits(&json->budget, *copied + batch->growth) ||
@@ -277,7 +283,10 @@ static bool check_batch(struct batch *batch) {
     uint64_t copied = 0;
     for (uint32_t i = 0; i < batch->count; i++)
         if (!check_assignment(batch, i, &copied)) return false;
-    return true;
+    struct command_call *call = batch->json->call;
+    /* The work is counted when it is done. json_pay() only reports the refusal. */
+    return !command_has_level(call, LEVEL_OF_BOUNDED_MSET) || batch->extra_work == 0 ||
+           work_allows(call, batch->extra_work) || json_pay(batch->json, batch->extra_work);
 }
 
 /* An assignment that an earlier one has made impossible is left out, and its error is dropped. */

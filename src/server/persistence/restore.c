@@ -69,26 +69,15 @@ static const char *find_dump(const struct server *server, char outdated[static F
     return known_dumps_name_outdated(dump, outdated) ? outdated : NULL;
 }
 
-/* A file from an earlier incident may be older than the dump. */
-static bool prefers_rescued(const char *dump) {
-    struct stat rescued, other;
-    return stat(RESCUE_NAME, &rescued) == 0 &&
-           (dump == NULL || stat(dump, &other) != 0 || rescued.st_mtime >= other.st_mtime);
-}
-
 void restore_describe_step(const struct server *server, struct buffer *text) {
     char outdated[FILE_PATH_SIZE];
     const char *dump = find_dump(server, outdated);
-    bool is_rescued = prefers_rescued(dump);
-    if (is_rescued) dump = RESCUE_NAME;
     if (dump == NULL) {
         buffer_append_format(text, "To restore a backup, copy it to");
     } else {
         buffer_append_format(text, "To restore %s/%s", server->directory, dump);
         append_time(text, dump);
-        buffer_append_format(text, " %swithout any later writes, rename it to",
-                             is_rescued ? "with a part of a stopped script or transaction, but "
-                                        : "");
+        buffer_append_format(text, " without any later writes, rename it to");
     }
     buffer_append_format(
         text, " %s/" RESTORE_NAME " and restart; the current files are kept in a subdirectory",

@@ -120,6 +120,7 @@ enum storages_level {
     LEVEL_OF_SHARD_RESTORE = 25,   /* RAFT RESTORE in cluster mode, and its steps from PAUSE on */
     LEVEL_OF_LOCAL_COMMANDS = 25,  /* rules and scripts know those of note_local_commands() */
     LEVEL_OF_VACANT_KEYS = 25,     /* RESTORE VACANT fills the slots of a lost shard */
+    LEVEL_OF_BOUNDED_MSET = 25,    /* the budget covers the documents that JSON.MSET grows */
     LEVEL_OF_ONCE = 25,            /* the command ONCE */
     LEVEL_OF_LEDGERS = 25,         /* the ledgers of agents, and records with a position */
     /* The level of the last release. No older node can connect, and no node serves or proposes

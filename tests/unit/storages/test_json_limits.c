@@ -225,6 +225,19 @@ Test(json_limits, a_refused_command_changes_nothing) {
     expect("json.get k $..[?$..[?@==3]]", NO_BUDGET);
 }
 
+/* Its checks see the small document, but each assignment searches the one that has grown. */
+Test(json_limits, mset_stays_within_the_budget_if_its_document_grows) {
+    enum { BUDGET = 1000000 };
+    const char *line = "json.mset k $.a [<3000 1,>1]<130  k $.a[-1] #>";
+    expect("json.set k $ {'a':[0]}", "+OK");
+    expect(line, "+OK");
+    cr_assert_gt(box.work, BUDGET / 2);
+    expect("json.set k $ {'a':[0]}", "+OK");
+    box.in_script = true;
+    storages_work(box.storages)->script_budget = BUDGET / 4;
+    expect(line, NO_BUDGET);
+}
+
 #ifndef HAMOK_TINY_LIMITS /* whose directories are too slow for so many pages */
 /* pytest marks: no_sanitizers */
 Test(json_limits, linear_changes_of_a_large_object_are_allowed) {

@@ -72,7 +72,9 @@ struct verdict check_unavailable_node(struct replica *replica, const struct comm
         const char *text = replica_is_halted(replica) ? halted : replica_unavailable_error(replica);
         return verdict_refuse(REASON_UNAVAILABLE, text);
     }
-    if (runs_while_loading(replica, command)) return verdict_run();
+    bool has_wrong_users =
+        replica->rollback.phase == ROLLBACK_FAILED && replica->rollback.holds_all;
+    if (runs_while_loading(replica, command) && !has_wrong_users) return verdict_run();
     return verdict_refuse(REASON_UNAVAILABLE, loading_error(replica));
 }
 

@@ -459,6 +459,8 @@ static void follow_users(struct server *server) {
 
 void auth_cache_tend(struct server *server) {
     if (server->access == NULL) return;
-    if (replica_serves(server->replica)) follow_users(server);
+    /* During a rollback, the users may include the changes of a stopped transaction. */
+    if (replica_serves(server->replica) && !replica_is_unloaded(server->replica))
+        follow_users(server);
     if (after_sync_is_due(&server->access->write, server->replica)) write_file(server);
 }

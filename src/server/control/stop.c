@@ -298,7 +298,14 @@ static bool drain(struct server *server, uint64_t now_us) {
 /* --- the order ---------------------------------------------------------------------------------
  */
 
+static void give_up_dump(struct server *server) {
+    server->has_lost_data = true;
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "Exiting without a dump, so the writes since the last save are lost");
+}
+
 static void begin_closing(struct server *server) {
+    if (rollback_rescue_is_pending(server->rollback_rescue)) give_up_dump(server);
     server->stop_phase = STOP_CLOSING;
     server->stopping = true;
     listeners_close(server);
@@ -329,12 +336,6 @@ static bool owes_essential_dump(const struct server *server) {
            final_dump_is_essential(server);
 }
 
-static void give_up_dump(struct server *server) {
-    server->has_lost_data = true;
-    log_line(&server->log, LOG_LEVEL_WARNING,
-             "Exiting without a dump, so the writes since the last save are lost");
-}
-
 bool server_stop_renames_dump(const struct server *server) {
     return server->stop->is_plain && CONFIG_STRING(&server->config, SAVE)[0] == '\0';
 }
@@ -343,6 +344,9 @@ void server_stop(struct server *server, struct stop_options options) {
     server->stop->is_plain = (server->stop_phase == STOP_NONE || server->stop->is_plain) &&
                              !options.save && !options.nosave;
     if (server->stop_phase != STOP_NONE) { /* asked twice: at once */
+        if (rollback_rescue_is_pending(server->rollback_rescue) && !options.nosave &&
+            !options.force)
+            return;
         if (owes_essential_dump(server) && !options.nosave) {
             if (!options.force) return;
             give_up_dump(server);

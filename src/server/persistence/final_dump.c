@@ -35,6 +35,7 @@ static bool is_current(const struct server *server) {
 
 static bool can_save(const struct replica *replica) {
     return replica_state(replica) == REPLICA_RUNNING && !replica_is_halted(replica) &&
+           !replica_is_stranded(replica) &&
            (replica_outage(replica) != OUTAGE_OWN_DISK || replica_files_are_deleted(replica));
 }
 
@@ -42,7 +43,8 @@ static bool fail(struct final_dump *dump, const struct server *server) {
     dump->has_failed = true;
     log_line(&server->log, LOG_LEVEL_WARNING, "Shutdown: %s was not updated%s",
              CONFIG_STRING(&server->config, DBFILENAME),
-             config_is_memory_only(&server->config) || replica_files_are_deleted(server->replica)
+             config_is_memory_only(&server->config) || replica_files_are_deleted(server->replica) ||
+                     replica_is_stranded(server->replica)
                  ? ""
                  : ", but the Raft log has all data");
     return true;

@@ -33,6 +33,16 @@ bool rollback_rescue_is_pending(const struct rollback_rescue *rescue) {
            !has_other_leader(rescue->server);
 }
 
+void rollback_rescue_log(const struct server *server) {
+    if (!file_exists(RESCUE_NAME)) return;
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "%s/" RESCUE_NAME
+             " has this node's data from a failed rollback, including the changes and deletions of "
+             "the stopped script or transaction. If the node does not serve after a restart, "
+             "restore that file or a backup. Otherwise delete it",
+             server->directory);
+}
+
 static void fail(struct rollback_rescue *rescue, int reason) {
     rescue->retry_us = clock_us() + RETRY_US;
     log_line(&rescue->server->log, LOG_LEVEL_WARNING,
@@ -71,12 +81,7 @@ static void finish(struct rollback_rescue *rescue, const struct snapshot_thread_
     errno = report->error_number;
     rescue->is_saved = report->error == ERROR_NONE && file_move(TEMPORARY_NAME, RESCUE_NAME);
     if (rescue->is_saved)
-        log_line(
-            &rescue->server->log, LOG_LEVEL_WARNING,
-            "Saved this node's data as %s/" RESCUE_NAME
-            ". It has every acknowledged write, but also a part of the stopped script or "
-            "transaction. Restart the node. If no node can start, restore that file like a backup",
-            rescue->server->directory);
+        rollback_rescue_log(rescue->server);
     else
         fail(rescue, errno);
     end_thread(rescue);
@@ -87,8 +92,7 @@ void rollback_rescue_tend(struct rollback_rescue *rescue) {
     struct snapshot_thread_report report;
     if (LIKELY(!rollback_rescue_is_pending(rescue))) {
         if (UNLIKELY(rescue->thread != NULL)) end_thread(rescue);
-        if (LIKELY(!rescue->is_saved)) return;
-        if (replica_is_unloaded(replica) && !has_other_leader(rescue->server)) return;
+        if (LIKELY(!rescue->is_saved) || replica_is_unloaded(replica)) return;
         unlink(RESCUE_NAME);
         rescue->is_saved = false;
     } else if (rescue->thread != NULL) {

@@ -12,5 +12,7 @@ void rollback_rescue_destroy(struct rollback_rescue *rescue); /* NULL is allowed
 
 /* Once per event-loop iteration. Removes the file when the node has its data again. */
 void rollback_rescue_tend(struct rollback_rescue *rescue);
+/* Names the file in the server log, if it exists. */
+void rollback_rescue_log(const struct server *server);
 /* Whether an exit would lose the data now. */
 bool rollback_rescue_is_pending(const struct rollback_rescue *rescue);

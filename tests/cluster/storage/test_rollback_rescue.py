@@ -10,6 +10,7 @@ from harness.connection import Connection
 from harness.waits import PATIENCE_SECONDS, await_fact
 
 RESCUED = "rescued-data.rdb"
+NOTICE = f"{RESCUED} has this node's data"
 HOG = "redis.call('SET', 'part', 1) return ('x'):rep(2e9)"
 IN_SNAPSHOT, IN_LOG = b"value in the snapshot", b"value in the log"
 
@@ -45,14 +46,15 @@ def stop_script(node):
 
 
 def await_rescue(node):
-    await_fact(lambda: f"Saved this node's data as {node.directory}/{RESCUED}" in node.log(), "the data is saved")
+    await_fact(lambda: NOTICE in node.log(), "the data is saved")
 
 
 def restore(node):
     """Follows the message of the failed start."""
+    notices = node.log().count(NOTICE)
     node.start()
     expect(node.process.wait(PATIENCE_SECONDS), 1, "the exit status of a start from the corrupt files")
-    check(f"To restore {node.directory}/{RESCUED}" in node.log(), "the error names the file")
+    expect(node.log().count(NOTICE), notices + 1, "the start names the file")
     os.rename(os.path.join(node.directory, RESCUED), os.path.join(node.directory, "restore.rdb"))
     node.start()
     nodes.wait_until_served([node])
@@ -73,7 +75,8 @@ def test_single_node_saves_its_data(pattern, value):
         restore(node)
 
 
-def test_shutdown_waits_until_the_data_is_saved():
+@pytest.mark.parametrize("insists", [False, True])
+def test_shutdown_waits_until_the_data_is_saved(insists):
     with nodes.Cluster(build.SERVER, 1) as members:
         (node,) = members
         prepare(members)
@@ -82,12 +85,34 @@ def test_shutdown_waits_until_the_data_is_saved():
         obstacle.mkdir()
         stop_script(node)
         await_fact(lambda: "Can't save this node's data" in node.log(), "the first attempt fails")
+        saver = Connection(node)
+        saver.send("SHUTDOWN", "SAVE")
+        await_fact(lambda: "User requested shutdown" in node.log(), "the shutdown begins")
         node.process.terminate()
-        failures = node.log().count("Can't save this node's data")
-        await_fact(lambda: node.log().count("Can't save this node's data") > failures, "the node tries again")
+        await_fact(lambda: "SIGTERM" in node.log(), "the signal arrives")
+        if insists:
+            Connection(node).send("SHUTDOWN", "NOSAVE")
+            expect(node.process.wait(PATIENCE_SECONDS), 1, "the exit status")
+            check("are lost" in node.log(), "the loss is logged")
+            return
         obstacle.rmdir()
         node.process.wait(PATIENCE_SECONDS)
         restore(node)
+
+
+def test_users_of_the_stopped_transaction_do_not_apply():
+    with nodes.Cluster(build.SERVER, 1) as members:
+        (node,) = members
+        prepare(members)
+        corrupt(node, "snapshot.rdb", IN_SNAPSHOT)
+        client = Connection(node)
+        client.ask("MULTI")
+        client.ask("ACL SETUSER eve on >secret ~* +@all")
+        client.do("EVAL", HOG, 0)
+        check("EXECABORT" in client.ask("EXEC"), "the transaction is stopped")
+        await_rescue(node)
+        check("-LOADING" in Connection(node).ask("AUTH eve secret"), "the login is refused")
+        check("eve" not in pathlib.Path(node.directory, "access").read_text(), "the next start does not know the user")
 
 
 def test_repaired_file_completes_the_rollback():

@@ -439,6 +439,17 @@ Test(rollback, keeps_the_data_until_the_snapshot_is_readable) {
     }
 }
 
+Test(rollback, answers_nothing_by_the_users_of_a_unit_that_it_could_not_undo) {
+    begin(1);
+    cr_assert(replica_box_snapshot(&box, 1));
+    put_snapshot(BYTES(""));
+    expect_on(1, "MULTI\r\nRAFT USER u on\r\n" SCRIPT(HOG) "EXEC\r\n",
+              OK QUEUED QUEUED ABORTED NO_MEMORY);
+    expect_stranded();
+    expect_on(1, "MULTI\r\n", STRANDED);
+    replica_box_clear(&box);
+}
+
 Test(rollback, keeps_the_data_if_the_files_are_deleted_meanwhile) {
     begin(1);
     struct open_snapshot open = begin_snapshot();

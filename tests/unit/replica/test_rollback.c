@@ -430,7 +430,11 @@ Test(rollback, keeps_the_data_until_the_snapshot_is_readable) {
             put_snapshot(bytes_of(file.data, fault == MISSING ? 0 : file.size - 1));
         expect_on(1, STOPPED_SCRIPT, "-" NO_MEMORY);
         expect_stranded();
+        struct snapshot_options options = {.redis_version = BYTES("7.0.15")};
+        struct snapshot_writer *rescue = replica_read_state(box.replicas[1], &options);
         put_snapshot(buffer_bytes(&file));
+        expect_stranded(); /* until the data has been saved */
+        snapshot_writer_destroy(rescue);
         replica_box_run(&box, 5 * SECOND);
         expect_on(1, "GET a\r\nINCR n\r\n", BALANCE ":1\r\n");
         buffer_clear(&older);
@@ -447,6 +451,18 @@ Test(rollback, answers_nothing_by_the_users_of_a_unit_that_it_could_not_undo) {
               OK QUEUED QUEUED ABORTED NO_MEMORY);
     expect_stranded();
     expect_on(1, "MULTI\r\n", STRANDED);
+    replica_box_clear(&box);
+}
+
+Test(rollback, has_no_data_to_save_after_a_replay_that_differs) {
+    begin(1);
+    struct open_snapshot open = begin_snapshot();
+    expect_on(1, STOPPED_SCRIPT, "-" NO_MEMORY);
+    box.replicas[1]->rollback.digest++;
+    end_snapshot(open);
+    replica_box_run(&box, SECOND);
+    cr_expect_not(replica_is_stranded(box.replicas[1]));
+    expect_on(1, "GET a\r\n", "-LOADING Hamok is loading a snapshot\r\n");
     replica_box_clear(&box);
 }
 

@@ -453,6 +453,7 @@ Test(snapshot, an_erasure_waits_for_a_leader_but_not_for_a_follower_that_is_down
     ask(&box, client, "SET x 1\r\n", "+OK\r\n");
     uint64_t index = replica_applied_index(box.replicas[leader]);
     simulated_disk_put(box.disks[leader], SNAPSHOT_SET_ASIDE, 0, BYTES("old"));
+    simulated_disk_put(box.disks[leader], RESCUE_NAME, 0, BYTES("old"));
     replica_erase(box.replicas[follower]);
     replica_erase(box.replicas[leader]);
     run_erasure(&box, leader, 1000);
@@ -460,6 +461,7 @@ Test(snapshot, an_erasure_waits_for_a_leader_but_not_for_a_follower_that_is_down
     cr_expect_geq(journal_start(replica_journal(box.replicas[leader])).index, index);
     struct bytes file;
     cr_expect_not(simulated_disk_file(box.disks[leader], SNAPSHOT_SET_ASIDE, &file));
+    cr_expect_not(simulated_disk_file(box.disks[leader], RESCUE_NAME, &file));
 
     run_erasure(&box, follower, 100);
     cr_expect(replica_is_erasing(box.replicas[follower]), "it may lack a deletion");

@@ -75,7 +75,7 @@ def test_a_transaction_uses_the_graph(cluster):
     await_fact(lambda: client.info("search_unlinked_vectors") == "0", "the set is linked")
     queries = [("VSIM", "set", "ELE", f"e{n}", "COUNT", 3, "EF", 1) for n in range(500)]
     alone = pipeline(client, queries)
-    check(alone[:50] != pipeline(client, [(*query, "TRUTH") for query in queries[:50]]), "the graph is not exact")
+    check(alone != pipeline(client, [(*query, "TRUTH") for query in queries]), "the graph is not exact")
     expect(transaction(client, queries), alone, "the results in a transaction")
     expect(len(fields(client.ask("RAFT VERIFY"))["agree"]), 3, "the nodes that agree")
 

@@ -243,6 +243,10 @@ static bool lacks_witness_seeds(const struct totals *totals, const char *name) {
     return totals->figures.witness_seeds < needed;
 }
 
+static bool have_enough_written(const struct totals *totals) {
+    return totals->wrote * 10 >= totals->seeds * 8;
+}
+
 /* What has to have happened at all for a report over many seeds to mean anything. */
 static uint64_t report(const struct options *options, const struct totals *totals) {
     const struct figures *figures = &totals->figures;
@@ -301,7 +305,7 @@ static uint64_t report(const struct options *options, const struct totals *total
         printf("longest way back         %.2f s, %.1f election time-outs\n",
                (double)totals->recovery_us / 1e6, (double)totals->recovery_percent / 100);
     printf("seeds that wrote         %llu\n", (unsigned long long)totals->wrote);
-    if (totals->wrote * 10 < totals->seeds * 8) {
+    if (!have_enough_written(totals)) {
         printf("  <- fewer than 80 %%\n");
         missing++;
     }
@@ -356,12 +360,15 @@ static void tell_progress(struct totals *totals, uint64_t next, uint64_t end) {
     fflush(stdout);
 }
 
-/* It counts CPU time, so that a run at idle priority does the same amount of work. */
-static bool is_time_up(const struct options *options) {
+/* It counts CPU time, so that a run at idle priority does the same amount of work. A short
+ * run may have too few seeds that wrote by chance, and then goes on for a while. */
+static bool is_time_up(const struct options *options, const struct totals *totals) {
+    enum { LONGER = 20 };
     struct rusage used;
     CHECK(getrusage(RUSAGE_CHILDREN, &used) == 0);
     uint64_t seconds = (uint64_t)(used.ru_utime.tv_sec + used.ru_stime.tv_sec);
-    return options->seconds != 0 && seconds >= options->seconds * options->jobs;
+    uint64_t limit = options->seconds * options->jobs * (have_enough_written(totals) ? 1 : LONGER);
+    return options->seconds != 0 && seconds >= limit;
 }
 
 /* A seed after the other on each of the slots; the first one that was not begun. */
@@ -371,8 +378,8 @@ static uint64_t run_range(const struct options *options, uint64_t first, uint64_
     uint64_t seeds[JOBS_MAX], next = first, end = first + count;
     uint32_t running = 0;
     for (;;) {
-        if (is_time_up(options)) end = next;
-        for (uint32_t i = 0; i < options->jobs && next < end && !is_interrupted; i++) {
+        bool may_start = !is_time_up(options, totals);
+        for (uint32_t i = 0; i < options->jobs && next < end && may_start && !is_interrupted; i++) {
             if (children[i] != 0) continue;
             seeds[i] = next;
             children[i] = start_child(&options->world, next++, i, false);

@@ -400,7 +400,8 @@ uint32_t raft_told_lost(const struct raft *raft);
 uint32_t raft_transfer_target(const struct raft *raft);
 /* Whether this leader may transfer to a node with priority 0, because it cannot serve itself. */
 bool raft_overrides_priority(const struct raft *raft);
-/* On a node that may not campaign, raft_leader() may then still return a leader that has failed. */
+/* Whether no leader has been heard for several election timeouts. On a node that may not campaign,
+ * raft_leader() may then still return the one that has failed. */
 bool raft_election_is_overdue(const struct raft *raft, uint64_t now_us);
 /* The same, if only its priority of 0 keeps this node from starting the election. */
 bool raft_declines_election(const struct raft *raft, uint64_t now_us);

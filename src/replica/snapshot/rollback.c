@@ -69,6 +69,7 @@ bool replica_tend_rollback(struct replica *replica) {
 
 void replica_abandon_rollback(struct replica *replica) {
     if (!replica_rolls_back(replica)) return;
+    CHECK(replica->rollback.phase == ROLLBACK_RELOADS || replica_files_are_deleted(replica));
     replica->rollback.phase = ROLLBACK_FAILED;
     if (replica->leading)
         (void)replica_raft_step(replica, &(struct raft_event){.type = RAFT_EVENT_RESIGN});

@@ -611,8 +611,10 @@ struct replica_snapshot_status {
 bool replica_is_unloaded(const struct replica *replica);
 /* It is unloaded only to take back a stopped script or transaction, and its clients wait. */
 bool replica_rolls_back(const struct replica *replica);
-/* That has failed, because its files are unreadable. It is unloaded, but its state is still there,
- * with a part of the unit. */
+/* It is verifying its files for that, and has not freed its data yet. */
+bool replica_verifies_files(const struct replica *replica);
+/* The rollback has failed, because its files are unreadable. It is unloaded, but its state is still
+ * there, with a part of the unit. */
 bool replica_is_stranded(const struct replica *replica);
 struct replica_snapshot_status replica_snapshot_status(const struct replica *replica);
 /* One is wanted however small the log is: with everything that was committed before it was asked

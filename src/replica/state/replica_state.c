@@ -83,6 +83,10 @@ bool replica_rolls_back(const struct replica *replica) {
     return replica->rollback.phase == ROLLBACK_WAITS || replica->rollback.phase == ROLLBACK_RELOADS;
 }
 
+bool replica_verifies_files(const struct replica *replica) {
+    return replica->rollback.phase == ROLLBACK_RELOADS && replica->rollback.keeps_data;
+}
+
 bool replica_is_stranded(const struct replica *replica) {
     return replica->rollback.phase == ROLLBACK_FAILED && replica->rollback.keeps_data;
 }

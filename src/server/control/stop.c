@@ -336,6 +336,12 @@ static bool owes_essential_dump(const struct server *server) {
            final_dump_is_essential(server);
 }
 
+/* Memory may hold the only intact copy of the data. */
+static bool awaits_rollback(const struct server *server) {
+    return replica_verifies_files(server->replica) ||
+           rollback_rescue_is_pending(server->rollback_rescue);
+}
+
 bool server_stop_renames_dump(const struct server *server) {
     return server->stop->is_plain && CONFIG_STRING(&server->config, SAVE)[0] == '\0';
 }
@@ -368,7 +374,8 @@ void server_stop(struct server *server, struct stop_options options) {
     server->stop->saves_first =
         server_stop_needs_dump(server, options) && !options.has_saved && !options.force;
     server->stop->dump = (struct final_dump){0};
-    if (server->stop->skips_draining && !options.failover && !server->stop->saves_first) {
+    if (server->stop->skips_draining && !options.failover && !server->stop->saves_first &&
+        !awaits_rollback(server)) {
         end_serving(server);
         return;
     }
@@ -411,7 +418,7 @@ bool server_tend_stop(struct server *server) {
     enum stop_phase phase = server->stop_phase;
     if (phase == STOP_NONE || phase == STOP_CLOSING) return false;
     stdin_watch_postpone_exit(); /* A large dump may take minutes. */
-    if (rollback_rescue_is_pending(server->rollback_rescue)) return false;
+    if (awaits_rollback(server)) return false;
     if (server->stop->saves_first) return tend_first_save(server);
     uint64_t now_us = clock_us();
     bool is_over = now_us >= server->stop->deadline_us;

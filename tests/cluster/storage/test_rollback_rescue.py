@@ -100,6 +100,19 @@ def test_shutdown_waits_until_the_data_is_saved(insists):
         restore(node)
 
 
+@pytest.mark.parametrize("options", [[], ["--shutdown-timeout", "0"]], ids=["default", "no_timeout"])
+def test_shutdown_waits_for_the_verification(options):
+    with nodes.Cluster(build.SERVER, 1, options) as members:
+        (node,) = members
+        expect(node.do("SET", "large", os.urandom(20 << 20)), "+OK", "a snapshot that takes time to verify")
+        prepare(members)
+        corrupt(node, "snapshot.rdb", IN_SNAPSHOT)
+        stop_script(node)
+        node.process.terminate()
+        node.process.wait(PATIENCE_SECONDS)
+        check(pathlib.Path(node.directory, RESCUED).exists(), "the data is saved")
+
+
 def test_users_of_the_stopped_transaction_do_not_apply():
     with nodes.Cluster(build.SERVER, 1) as members:
         (node,) = members

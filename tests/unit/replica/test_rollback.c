@@ -393,6 +393,7 @@ Test(rollback, fails_over_if_the_leader_cannot_read_its_files) {
 static void expect_stranded(void) {
     replica_box_run(&box, 5 * SECOND);
     cr_assert(replica_is_stranded(box.replicas[1]));
+    cr_expect_not(replica_verifies_files(box.replicas[1]));
     cr_expect_eq(storages_db_size(replica_storages(box.replicas[1]), 0), 2);
     expect_on(1, "GET a\r\n", STRANDED);
 }

@@ -294,7 +294,7 @@
     DIRECTIVE(CRASH_LOG_ENABLED, "Log a crash report with a stack trace, but not to syslog.")      \
     DIRECTIVE(SHUTDOWN_TIMEOUT,                                                                    \
         "The maximum time, in seconds, that a shutdown waits to transfer leadership and to reply " \
-        "to pending commands.")                                                                    \
+        "to pending commands. A dump, or a single node's verification of its files, can take longer.")                                                                    \
     DIRECTIVE(SHUTDOWN_ON_SIGTERM,                                                                 \
         "The options of SHUTDOWN that SIGTERM applies: now, save, nosave, safe or failover. The "  \
         "node stops even after a failed save.")                                                    \

@@ -50,8 +50,8 @@
 #include "src/server/os/stopwatch.h"
 #include "src/server/peer/peers.h"
 #include "src/server/peer/watchdog.h"
+#include "src/server/persistence/data_rescue.h"
 #include "src/server/persistence/marker_file.h"
-#include "src/server/persistence/rollback_rescue.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/verifier.h"
@@ -403,7 +403,7 @@ static void end_turn(struct server *server) {
     replica_search_end_iteration(server->replica); /* after the replies, which it would delay */
     if (membership_note_level(server) || replica_files_are_deleted(server->replica))
         saver_tend(server->saver, membership_level_error(server));
-    rollback_rescue_tend(server->rollback_rescue);
+    data_rescue_tend(server->data_rescue);
     verifier_tend(server->verifier);
     server->ring_bytes =
         saver_progress(server->saver).ring_bytes + verifier_ring_bytes(server->verifier);
@@ -427,7 +427,8 @@ static void end_turn(struct server *server) {
     disk_pace_zeros(server->disk, !journal_awaits_segment(replica_journal(server->replica)));
     /* The log's last mark would wait, too. */
     bool cant_close = disk_awaits_room(server->disk) || replica_files_are_deleted(server->replica);
-    if (server->stopping && (replica_is_stopped(server->replica) || server->stop_now || cant_close))
+    if (server->stopping && (server->stop_now || cant_close ||
+                             (replica_is_stopped(server->replica) && server_may_exit(server))))
         ev_break(server->loop, EVBREAK_ALL);
     if (server->stopping && !cant_close) exit_if_stalled(server);
 }

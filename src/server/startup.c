@@ -47,13 +47,13 @@
 #include "src/server/peer/frame.h"
 #include "src/server/peer/watchdog.h"
 #include "src/server/persistence/bootstrap_file.h"
+#include "src/server/persistence/data_rescue.h"
 #include "src/server/persistence/import.h"
 #include "src/server/persistence/import_memory.h"
 #include "src/server/persistence/last_run.h"
 #include "src/server/persistence/marker_file.h"
 #include "src/server/persistence/memory_only.h"
 #include "src/server/persistence/probe_check.h"
-#include "src/server/persistence/rollback_rescue.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/verifier.h"
@@ -340,7 +340,7 @@ static bool open_replica(struct server *server, bool *is_unfounded, struct buffe
 
 static void create_parts_after_replica(struct server *server) {
     server->saver = saver_create(server);
-    server->rollback_rescue = rollback_rescue_create(server);
+    server->data_rescue = data_rescue_create(server);
     server->source = source_driver_create(server);
     server->verifier = verifier_create(server);
     server->graph_files = graph_files_create(server);
@@ -445,7 +445,7 @@ void server_close(struct server *server) {
         .written_index =
             server->marker_file != NULL ? server->apply_marker.written_index : UINT64_MAX,
     };
-    rollback_rescue_destroy(server->rollback_rescue);
+    data_rescue_destroy(server->data_rescue);
     saver_destroy(server->saver);
     memory_control_clear(&server->memory_control);
     migrations_clear(server);

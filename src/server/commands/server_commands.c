@@ -100,7 +100,7 @@ static enum final_save save_first(struct shutdown_task *shutdown, struct command
     if (!shutdown->options.save || server->stop_phase != STOP_NONE || !has_state)
         return FINAL_SAVE_OVER;
     bool is_halted = replica_is_halted(server->replica);
-    if (replica_is_stranded(server->replica)) return FINAL_SAVE_OVER; /* See rollback_rescue.h. */
+    if (replica_is_stranded(server->replica)) return FINAL_SAVE_OVER; /* See data_rescue.h. */
     if (!is_halted) {
         if (shutdown->saves_finished == 0) {
             if (saver_is_saving(server->saver)) return FINAL_SAVE_PENDING;

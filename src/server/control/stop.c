@@ -14,8 +14,9 @@
 #include "src/server/config/daemon.h"
 #include "src/server/config/stdin_watch.h"
 #include "src/server/control/control.h"
+#include "src/server/persistence/data_rescue.h"
+#include "src/server/persistence/exit_check.h"
 #include "src/server/persistence/final_dump.h"
-#include "src/server/persistence/rollback_rescue.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/sentinel/sentinel.h"
 #include "src/server/shards/member_list.h"
@@ -26,8 +27,10 @@ enum { HAND_OVER_ELECTIONS = 3 };
 struct stop {
     uint64_t since_us, deadline_us;
     bool skips_draining, saves, is_drained, has_closed_ports;
-    bool is_plain;    /* neither SAVE nor NOSAVE was requested */
-    bool saves_first; /* HANDING_OVER waits for `dump` */
+    bool is_plain;      /* neither SAVE nor NOSAVE was requested */
+    bool saves_first;   /* HANDING_OVER waits for `dump` */
+    bool awaits_rescue; /* CLOSING lasts until the data is saved */
+    bool checks_files;  /* exit_check.h; cleared when that is done */
     struct final_dump dump;
     uint64_t linger_since_us;      /* 0: leadership is not transferred yet */
     uint64_t redirect_since_us;    /* 0: clients are not redirected */
@@ -240,7 +243,7 @@ static bool is_owed(struct client *client) {
 }
 
 static bool awaits_dump(const struct server *server, const struct client *client) {
-    return server->stop->saves && client->session->waits_locally;
+    return (server->stop->saves || server->stop->checks_files) && client->session->waits_locally;
 }
 
 static void begin_draining(struct server *server) {
@@ -252,7 +255,8 @@ static void begin_draining(struct server *server) {
 }
 
 /* Returns the number of clients that are still owed something, and take it. The sender of SHUTDOWN
- * stays connected until the dump is written, because it may copy the file next. */
+ * stays connected until the files are written and checked, because it may copy the dump or start
+ * the node next. */
 static uint64_t close_answered(struct server *server, uint64_t now_us) {
     uint64_t stuck = 0, kept = 0;
     for (struct client *client = server->clients; client != NULL; client = client->next) {
@@ -305,7 +309,7 @@ static void give_up_dump(struct server *server) {
 }
 
 static void begin_closing(struct server *server) {
-    if (rollback_rescue_is_pending(server->rollback_rescue)) give_up_dump(server);
+    if (data_rescue_lacks_file(server->data_rescue)) give_up_dump(server);
     server->stop_phase = STOP_CLOSING;
     server->stopping = true;
     listeners_close(server);
@@ -317,6 +321,7 @@ static void end_serving(struct server *server) {
     stop->is_drained = stop->skips_draining;
     if (replica_outage(server->replica) != OUTAGE_OWN_DISK) saver_check_files(server->saver);
     stop->saves |= stop->is_plain && saver_lacks_file(server->saver);
+    stop->checks_files = (stop->is_plain || stop->saves) && exit_check_applies(server);
     if (stop->skips_draining && !stop->saves)
         begin_closing(server);
     else
@@ -338,8 +343,7 @@ static bool owes_essential_dump(const struct server *server) {
 
 /* Memory may hold the only intact copy of the data. */
 static bool awaits_rollback(const struct server *server) {
-    return replica_verifies_files(server->replica) ||
-           rollback_rescue_is_pending(server->rollback_rescue);
+    return replica_verifies_files(server->replica) || data_rescue_is_pending(server->data_rescue);
 }
 
 bool server_stop_renames_dump(const struct server *server) {
@@ -350,8 +354,7 @@ void server_stop(struct server *server, struct stop_options options) {
     server->stop->is_plain = (server->stop_phase == STOP_NONE || server->stop->is_plain) &&
                              !options.save && !options.nosave;
     if (server->stop_phase != STOP_NONE) { /* asked twice: at once */
-        if (rollback_rescue_is_pending(server->rollback_rescue) && !options.nosave &&
-            !options.force)
+        if (data_rescue_is_pending(server->data_rescue) && !options.nosave && !options.force)
             return;
         if (owes_essential_dump(server) && !options.nosave) {
             if (!options.force) return;
@@ -436,4 +439,15 @@ bool server_tend_stop(struct server *server) {
     }
     return server->client_count < clients || stop->is_drained != was_drained ||
            server->stop_phase != phase;
+}
+
+bool server_may_exit(struct server *server) {
+    struct stop *stop = server->stop;
+    if (stop->checks_files && exit_check_applies(server) && !exit_check_passes(server)) {
+        data_rescue_request(server->data_rescue);
+        stop->awaits_rescue = server->has_lost_data = true;
+    }
+    stop->checks_files = false;
+    stdin_watch_postpone_exit();
+    return !stop->awaits_rescue || !data_rescue_is_pending(server->data_rescue);
 }

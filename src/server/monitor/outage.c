@@ -61,7 +61,10 @@ static void describe_deletion(const struct server *server, struct buffer *out) {
                          "Files in %s were deleted or moved while this node was running, so it "
                          "accepts no writes. ",
                          server->directory);
-    if (replica_members(server->replica)->count > 1)
+    if (replica_is_unloaded(server->replica))
+        buffer_append_format(out, "If no other node has the data, look for " RESCUE_NAME
+                                  " in the server log before you stop it");
+    else if (replica_members(server->replica)->count > 1)
         buffer_append_format(out,
                              "If no other node has the data, first save it with redis-cli --rdb "
                              "dump.rdb. Stop it and replace it: " MEND_REPLACE("%u"),

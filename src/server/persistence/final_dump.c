@@ -44,7 +44,7 @@ static bool fail(struct final_dump *dump, const struct server *server) {
     log_line(&server->log, LOG_LEVEL_WARNING, "Shutdown: %s was not updated%s",
              CONFIG_STRING(&server->config, DBFILENAME),
              config_is_memory_only(&server->config) || replica_files_are_deleted(server->replica) ||
-                     replica_is_stranded(server->replica)
+                     replica_is_stranded(server->replica) || saver_lacks_file(server->saver)
                  ? ""
                  : ", but the Raft log has all data");
     return true;

@@ -14,7 +14,6 @@
 #include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/last_run.h"
 #include "src/server/persistence/logged_changes.h"
-#include "src/server/persistence/rollback_rescue.h"
 
 #define FOLDER RESTORE_FOLDER
 #define FOLDER_UNDER_WAY RESTORE_FOLDER_UNDER_WAY
@@ -146,7 +145,6 @@ static bool check_unloaded_files(const struct server *server, bool is_new, struc
 bool restore_judge(const struct server *server, bool *begins_anew, struct buffer *error) {
     const struct identity *identity = &server->identity;
     *begins_anew = false;
-    rollback_rescue_log(server);
     if (!identity_is_founded(identity)) return true;
     if (!restore_is_wanted(server)) {
         restore_finish(server); /* if the last start could not */

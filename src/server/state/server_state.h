@@ -201,7 +201,7 @@ struct server {
     struct disk *disk;
     struct volumes *volumes;
     struct saver *saver;
-    struct rollback_rescue *rollback_rescue;
+    struct data_rescue *data_rescue;
     struct history *history;
     struct graph_files *graph_files;
     struct verifier *verifier;
@@ -271,7 +271,7 @@ struct server {
     enum stop_phase stop_phase; /* stop.c */
     bool is_leaving;            /* is to lead no more: it stops */
     bool stopping, stop_now;    /* CLOSING; and that at once */
-    bool has_lost_data;         /* for lack of an essential dump (final_dump.h): exit status 1 */
+    bool has_lost_data;         /* the next start would lack data: exit status 1 */
     const char *write_refusal;  /* the error while no node has room for writes; else NULL */
     bool lacks_replicas;        /* min_replicas.h */
     struct last_run *last_run;

@@ -1,6 +1,9 @@
-"""A rollback that finds the node's files corrupt or missing must not discard the only copy of the data."""
+"""If the node's files are corrupt or missing, a rollback or a shutdown must not discard the only copy of the data."""
 import os
 import pathlib
+import re
+import shutil
+import subprocess
 
 import pytest
 
@@ -11,6 +14,7 @@ from harness.waits import PATIENCE_SECONDS, await_fact
 
 RESCUED = "rescued-data.rdb"
 NOTICE = f"{RESCUED} has this node's data"
+UNUSABLE = "the next start could not use"
 HOG = "redis.call('SET', 'part', 1) return ('x'):rep(2e9)"
 IN_SNAPSHOT, IN_LOG = b"value in the snapshot", b"value in the log"
 
@@ -49,6 +53,12 @@ def await_rescue(node):
     await_fact(lambda: NOTICE in node.log(), "the data is saved")
 
 
+def expect_data_after_start(node):
+    node.start()
+    nodes.wait_until_served([node])
+    expect(node.ask("MGET a b").count(b"value in the"), 2, "the acknowledged writes")
+
+
 def restore(node):
     """Follows the message of the failed start."""
     notices = node.log().count(NOTICE)
@@ -56,9 +66,7 @@ def restore(node):
     expect(node.process.wait(PATIENCE_SECONDS), 1, "the exit status of a start from the corrupt files")
     expect(node.log().count(NOTICE), notices + 1, "the start names the file")
     os.rename(os.path.join(node.directory, RESCUED), os.path.join(node.directory, "restore.rdb"))
-    node.start()
-    nodes.wait_until_served([node])
-    expect(node.ask("MGET a b").count(b"value in the"), 2, "the acknowledged writes")
+    expect_data_after_start(node)
 
 
 @pytest.mark.parametrize("pattern, value", [("snapshot.rdb", IN_SNAPSHOT), ("log-*[0-9]", IN_LOG)], ids=["rdb", "log"])
@@ -113,6 +121,136 @@ def test_shutdown_waits_for_the_verification(options):
         check(pathlib.Path(node.directory, RESCUED).exists(), "the data is saved")
 
 
+def test_deleted_copy_is_saved_again():
+    with nodes.Cluster(build.SERVER, 1) as members:
+        (node,) = members
+        prepare(members)
+        corrupt(node, "snapshot.rdb", IN_SNAPSHOT)
+        stop_script(node)
+        await_rescue(node)
+        pathlib.Path(node.directory, RESCUED).unlink()
+        node.process.terminate()
+        node.process.wait(PATIENCE_SECONDS)
+        restore(node)
+
+
+def test_data_is_saved_without_the_directory():
+    with nodes.Cluster(build.SERVER, 1) as members:
+        (node,) = members
+        prepare(members)
+        corrupt(node, "snapshot.rdb", IN_SNAPSHOT)
+        stop_script(node)
+        await_rescue(node)
+        await_fact(lambda: shutil.rmtree(node.directory, ignore_errors=True) or not os.path.exists(node.directory),
+                   "the directory is deleted")
+        node.process.terminate()
+        await_fact(lambda: "The data directory is gone" in node.log(), "the data is saved elsewhere")
+        saved = pathlib.Path(re.search(r"is gone, so (\S+)", node.log())[1])
+        try:
+            expect(saved.parent.stat().st_mode & 0o777, 0o700, "the mode of its directory")
+            with pytest.raises(subprocess.TimeoutExpired):
+                node.process.wait(0.5)
+            os.mkdir(node.directory)
+            shutil.move(saved, os.path.join(node.directory, "restore.rdb"))
+            node.process.wait(PATIENCE_SECONDS)
+            check(not saved.parent.exists(), "the temporary directory is removed")
+        finally:
+            shutil.rmtree(saved.parent, ignore_errors=True)
+        check("are lost" not in node.log() and "--rdb" not in node.log(), "no false report or advice")
+        expect_data_after_start(node)
+
+
+def flip(name, offset):
+    def change(node):
+        with open(os.path.join(node.directory, name), "r+b") as file:
+            byte = os.pread(file.fileno(), 1, offset)
+            os.pwrite(file.fileno(), bytes([byte[0] ^ 0x20]), offset)
+    return change
+
+
+def resize(name, size):
+    return lambda node: os.truncate(path := os.path.join(node.directory, name), size(os.path.getsize(path)))
+
+
+FAULTS = {
+    "snapshot": lambda node: corrupt(node, "snapshot.rdb", IN_SNAPSHOT),
+    "longer_snapshot": resize("snapshot.rdb", lambda size: size + 5),
+    "entry": lambda node: corrupt(node, "log-*[0-9]", IN_LOG),
+    "header": flip("log-0000000002", 20),
+    "spare_header": flip("log-0000000003", 20),
+    "empty_spare": resize("log-0000000003", lambda _: 0),
+}
+
+
+def stop(node, command=None):
+    client = Connection(node)
+    client.send(*command.split()) if command else node.process.terminate()
+    return node.process.wait(PATIENCE_SECONDS)
+
+
+@pytest.mark.parametrize("fault, command", [
+    *((fault, None) for fault in FAULTS), ("entry", "SHUTDOWN NOW"), ("entry", "SHUTDOWN SAVE")])
+def test_shutdown_saves_what_corrupt_files_lack(fault, command):
+    with nodes.Cluster(build.SERVER, 1) as members:
+        (node,) = members
+        prepare(members)
+        FAULTS[fault](node)
+        expect(stop(node, command), 1, "the exit status")
+        expect(node.log().count(UNUSABLE), 1, "warnings")
+        restore(node)
+
+
+def test_shutdown_rewrites_a_corrupt_identity():
+    with nodes.Cluster(build.SERVER, 1) as members:
+        (node,) = members
+        prepare(members)
+        flip("node", 30)(node)
+        expect(stop(node), 0, "the exit status")
+        expect_data_after_start(node)
+
+
+def test_shutdown_repeats_the_rescue_despite_a_second_signal():
+    with nodes.Cluster(build.SERVER, 1) as members:
+        (node,) = members
+        prepare(members)
+        corrupt(node, "log-*[0-9]", IN_LOG)
+        obstacle = pathlib.Path(node.directory, RESCUED)
+        obstacle.mkdir()
+        expect(node.do("SET", "expires", 1, "PX", 500), "+OK", "a timer that is due while the log is closed")
+        node.do("BGSAVE")
+        node.process.terminate()
+        await_fact(lambda: "Can't save this node's data" in node.log(), "the first attempt fails")
+        node.process.terminate()
+        await_fact(lambda: node.log().count("Can't save this node's data") > 1, "the second attempt fails")
+        obstacle.rmdir()
+        expect(node.process.wait(PATIENCE_SECONDS), 1, "the exit status")
+        restore(node)
+
+
+@pytest.mark.parametrize("has_snapshot", [False, True])
+def test_shutdown_accepts_intact_files(has_snapshot):
+    with nodes.Cluster(build.SERVER, 1) as members:
+        (node,) = members
+        if has_snapshot:
+            prepare(members)
+        expect(stop(node), 0, "the exit status")
+        check(UNUSABLE not in node.log(), "no false alarm")
+
+
+def test_emptied_directory_does_not_start_without_the_saved_data():
+    with nodes.Cluster(build.SERVER, 1) as members:
+        (node,) = members
+        prepare(members)
+        corrupt(node, "snapshot.rdb", IN_SNAPSHOT)
+        stop_script(node)
+        await_rescue(node)
+        node.kill()
+        for path in pathlib.Path(node.directory).iterdir():
+            if path.name != RESCUED:
+                path.unlink()
+        restore(node)
+
+
 def test_users_of_the_stopped_transaction_do_not_apply():
     with nodes.Cluster(build.SERVER, 1) as members:
         (node,) = members
@@ -163,3 +301,7 @@ def test_both_members_save_their_data():
         stop_script(next(node for node in members if node is not members.leader()))
         for node in members:
             await_fact(pathlib.Path(node.directory, RESCUED).exists, "the data is saved")
+        notices = members[0].log().count(NOTICE)
+        members[0].kill()
+        members[0].start()
+        await_fact(lambda: members[0].log().count(NOTICE) > notices, "a member's start names the file")

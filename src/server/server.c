@@ -255,6 +255,17 @@ static void exit_if_stalled(struct server *server) {
     _exit(1);
 }
 
+static void end_loop_if_stopped(struct server *server) {
+    bool has_ended =
+        replica_is_stopped(server->replica) || replica_files_are_deleted(server->replica);
+    /* Without space, the log's last mark would wait too. */
+    if (disk_awaits_room(server->disk) || server->stop_now ||
+        (has_ended && server_may_exit(server)))
+        ev_break(server->loop, EVBREAK_ALL);
+    if (!disk_awaits_room(server->disk) && !replica_files_are_deleted(server->replica))
+        exit_if_stalled(server);
+}
+
 static void fail_startup(struct server *server) {
     server->event_loop->exit_status = 1;
     server_stop(server, (struct stop_options){.now = true, .failover = true, .nosave = true});
@@ -425,12 +436,7 @@ static void end_turn(struct server *server) {
         server->unsent_kills != NULL)
         ev_idle_start(server->loop, &server->event_loop->no_wait);
     disk_pace_zeros(server->disk, !journal_awaits_segment(replica_journal(server->replica)));
-    /* The log's last mark would wait, too. */
-    bool cant_close = disk_awaits_room(server->disk) || replica_files_are_deleted(server->replica);
-    if (server->stopping && (server->stop_now || cant_close ||
-                             (replica_is_stopped(server->replica) && server_may_exit(server))))
-        ev_break(server->loop, EVBREAK_ALL);
-    if (server->stopping && !cant_close) exit_if_stalled(server);
+    if (server->stopping) end_loop_if_stopped(server);
 }
 
 static void tick(struct server *server) {

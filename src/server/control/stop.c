@@ -361,7 +361,7 @@ void server_stop(struct server *server, struct stop_options options) {
             give_up_dump(server);
         }
         if (server->stop_phase != STOP_CLOSING) begin_closing(server);
-        server->stop_now = true;
+        server->stop_now |= !server->stop->checks_files || options.nosave || options.force;
         return;
     }
     daemon_notify(&server->config, &server->log, "STOPPING=1\n");

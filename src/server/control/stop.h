@@ -48,5 +48,6 @@ void server_stop(struct server *server, struct stop_options options);
 bool server_serve_on(struct server *server);
 /* At the end of each turn. True: something has come of it, and another turn should follow. */
 bool server_tend_stop(struct server *server);
-/* Once the log is closed. False while data that the files lack is being saved (exit_check.h). */
+/* Once the log is closed or deleted. False while data that the files lack is being saved
+ * (exit_check.h). */
 bool server_may_exit(struct server *server);

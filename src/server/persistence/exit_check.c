@@ -7,13 +7,15 @@
 
 #include "src/replica/snapshot/snapshot_skim.h"
 #include "src/replica/state/availability.h"
+#include "src/server/os/durable_file.h"
 #include "src/server/persistence/offline_log.h"
 
 bool exit_check_applies(const struct server *server) {
     struct replica *replica = server->replica;
     return replica_state(replica) == REPLICA_RUNNING && replica_members(replica)->count == 1 &&
            !config_is_memory_only(&server->config) && !replica_is_witness(replica) &&
-           !replica_is_unloaded(replica) && replica_outage(replica) != OUTAGE_OWN_DISK &&
+           !replica_is_unloaded(replica) &&
+           (replica_outage(replica) != OUTAGE_OWN_DISK || replica_files_are_deleted(replica)) &&
            storages_incomplete_error(replica_storages(replica)) == NULL;
 }
 
@@ -52,7 +54,7 @@ static bool fail(const struct server *server, const char *file, const char *prob
 bool exit_check_passes(const struct server *server) {
     struct identity identity;
     enum error error = identity_load(&identity);
-    if (error == ERROR_NOT_FOUND) return true; /* The directory is being deleted. */
+    if (!file_exists("node")) return true; /* The operator is discarding the data. */
     if (error != ERROR_NONE) error = identity_store(&server->identity);
     if (error != ERROR_NONE) return fail(server, "the file 'node'", error_text(error));
     uint64_t covered = verify_snapshot(), last = 0;

@@ -6,5 +6,5 @@
 /* Whether this node has data that no other node could give back to it. */
 bool exit_check_applies(const struct server *server);
 /* Reads the files as a start does, and logs why a start would not get all data from them. Rewrites
- * a corrupt file `node`. It blocks, and the log must be closed. */
+ * a corrupt file `node`. It blocks, and the log must be closed or deleted. */
 bool exit_check_passes(const struct server *server);

@@ -178,6 +178,7 @@ FAULTS = {
     "entry": lambda node: corrupt(node, "log-*[0-9]", IN_LOG),
     "header": flip("log-0000000002", 20),
     "spare_header": flip("log-0000000003", 20),
+    "deleted_log": lambda node: os.unlink(os.path.join(node.directory, "log-0000000002")),
     "empty_spare": resize("log-0000000003", lambda _: 0),
 }
 
@@ -200,11 +201,28 @@ def test_shutdown_saves_what_corrupt_files_lack(fault, command):
         restore(node)
 
 
-def test_shutdown_rewrites_a_corrupt_identity():
+def test_second_signal_does_not_skip_the_verification():
     with nodes.Cluster(build.SERVER, 1) as members:
         (node,) = members
         prepare(members)
-        flip("node", 30)(node)
+        corrupt(node, "snapshot.rdb", IN_SNAPSHOT)
+        client = Connection(node)
+        expect(client.do("CLIENT", "PAUSE", 60_000, "WRITE"), "+OK", "CLIENT PAUSE")
+        client.send("SET", "holds", "the shutdown")
+        await_fact(lambda: Connection(node).info("blocked_clients") == "1", "the write waits")
+        node.process.terminate()
+        await_fact(lambda: "SIGTERM" in node.log(), "the first signal arrives")
+        node.process.terminate()
+        expect(node.process.wait(PATIENCE_SECONDS), 1, "the exit status")
+        restore(node)
+
+
+@pytest.mark.parametrize("fault", [flip("node", 30), resize("node", lambda _: 0)], ids=["flipped", "empty"])
+def test_shutdown_rewrites_a_corrupt_identity(fault):
+    with nodes.Cluster(build.SERVER, 1) as members:
+        (node,) = members
+        prepare(members)
+        fault(node)
         expect(stop(node), 0, "the exit status")
         expect_data_after_start(node)
 

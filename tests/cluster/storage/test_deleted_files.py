@@ -68,7 +68,7 @@ def test_single_node(pattern, arguments, directory):
         subprocess.run(["redis-cli", "-p", str(node.address[1]), "--rdb", fetched], check=True, capture_output=True,
                        timeout=PATIENCE_SECONDS)
         expect(stop(node), 1, "the exit status")
-        expect(set(os.listdir(node.directory)) - left, set(), "new files")
+        expect(set(os.listdir(node.directory)) - left, {"rescued-data.rdb"} if "node" in left else set(), "new files")
     expect_in_dump(fetched, "1")
 
 

@@ -155,9 +155,8 @@ static bool open_in_memory(struct server *server, struct buffer *error) {
 bool startup_open_identity(struct server *server, struct buffer *error) {
     if (config_is_memory_only(&server->config)) return open_in_memory(server, error);
     if (!finish_recovery(server, error) || !restore_mend(server, error)) return false;
+    if (!data_rescue_allows_start(server, error)) return false;
     enum error wrong = identity_load(&server->identity);
-    bool has_peers = wrong == ERROR_NONE && identity_known(&server->identity).count > 1;
-    if (!data_rescue_allows_start(server, has_peers, error)) return false;
     if (wrong != ERROR_NONE && wrong != ERROR_NOT_FOUND)
         return refuse_directory(server, wrong, error);
     if (wrong == ERROR_NONE && !speaks_level(server, error)) return false;

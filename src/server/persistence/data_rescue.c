@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/server/disk/known_dumps.h"
 #include "src/server/os/durable_file.h"
 #include "src/server/os/version.h"
 #include "src/server/persistence/restore.h"
@@ -72,8 +73,10 @@ static void log_file(const struct server *server) {
              server->directory);
 }
 
-bool data_rescue_allows_start(const struct server *server, bool has_peers, struct buffer *error) {
-    if (!file_exists(RESCUE_NAME) || restore_is_wanted(server)) return true;
+bool data_rescue_allows_start(const struct server *server, struct buffer *error) {
+    if (known_dumps_index(RESCUE_NAME, NULL) == 0 || restore_is_wanted(server)) return true;
+    struct identity identity;
+    bool has_peers = identity_load(&identity) == ERROR_NONE && identity_known(&identity).count > 1;
     if (has_peers)
         log_file(server);
     else

@@ -19,5 +19,4 @@ bool data_rescue_lacks_file(const struct data_rescue *rescue);
 /* The same, or the file is in a temporary directory. */
 bool data_rescue_is_pending(const struct data_rescue *rescue);
 /* False with one line in `error` if the file exists and may have data that a start would lack. */
-bool data_rescue_allows_start(const struct server *server, bool has_peers,
-                              struct buffer *error) MUST_USE;
+bool data_rescue_allows_start(const struct server *server, struct buffer *error) MUST_USE;

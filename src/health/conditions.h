@@ -9,6 +9,9 @@
  *   {node}     the member's name, or this node's in a finding about the group
  *   {value}    what was passed to health_raise()
  *   {missing}  the voters that do not work, with "is" or "are" */
+#ifndef CONDITION /* The linter reads this file alone. */
+#define CONDITION(...)
+#endif
 /* clang-format off */
 
 /* --- a member that does not help its group; of several rows, the first applies --- */

@@ -49,7 +49,7 @@ static bool is_elsewhere(const struct data_rescue *rescue) {
     return rescue->elsewhere[0] != '\0';
 }
 
-/* The operator is told to move a file that is elsewhere. One in the data directory must stay. */
+/* A file missing from the data directory is written again. One in /var/tmp may have been moved. */
 bool data_rescue_lacks_file(const struct data_rescue *rescue) {
     return is_only_copy(rescue) &&
            !(rescue->is_saved && (is_elsewhere(rescue) || file_exists(rescue->path)));
